@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 
 from chaosblink.components.signs import COMPONENT
+from chaosblink.platforms._charts.objects import at
 from chaosblink.platforms._charts.release import Container, Workload
 from chaosblink.platforms._charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
 from chaosblink.platforms._charts.start_rules import comes_after
 from chaosblink.report._chart_reading import FAIL_OVER, START
 
+_SPREAD = "topologySpreadConstraints"
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
 )
@@ -21,6 +23,11 @@ def _zitadels(release: Subject) -> list[Container]:
     return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
 
 
+def _is_spread(pods: Workload) -> bool:
+    asked = [*at(pods.spec, "affinity", "podAntiAffinity").values(), pods.spec.get(_SPREAD)]
+    return any(asked) or pods.object.kind == "DaemonSet"
+
+
 def _repairs(pods: Workload) -> dict[str, Values]:
     if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
         return {}
@@ -29,7 +36,10 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         return {"chart-hooks": {"initJob": later, "setupJob": later}}
     if pods.labels.get(COMPONENT) != "start":
         return {}
-    return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "two": {"replicaCount": 2}}
+    spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
+    apart = {} if _is_spread(pods) else {_SPREAD: [spread | {"labelSelector": at(pods.object.spec, "selector")}]}
+    two = {"replicaCount": 2} if pods.replicas == 1 else {}
+    return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
 PRODUCT = Product(repairs=_repairs)
@@ -51,9 +61,8 @@ def database(release: Subject) -> Found:
         elif any(one.is_in_front for one in box.workload.all_containers) or "/vault/secrets" in " ".join(box.words):
             yield Unknown(f"{box} may get its database from another container")
         else:
-            own = [
-                one for one in release.of_kind("postgresql") if comes_after(one.workload.object, box.workload.object)
-            ]
+            hook = box.workload.object
+            own = [one for one in release.of_kind("postgresql") if comes_after(one.workload.object, hook)]
             too_early = f", and as a pre-install hook it runs before {own[0]} exists" if own else ""
             yield Wrong(f"{box} has no database setting{too_early}")
 
@@ -74,12 +83,17 @@ def masterkey(release: Subject) -> Found:
 @rule(
     "identity-replicas",
     FAIL_OVER,
-    "Identity has a second server",
-    effect="nobody can log in for as long as that pod is down",
+    "Identity has a second server, on another node",
+    effect="nobody can log in for as long as that pod or node is down",
     fix="run at least two",
     experiment="identity-node-kill",
 )
 def replicas(release: Subject) -> Found:
     for box in release.of_kind("identity"):
-        values = release.repair(box.workload, "two")
-        yield Wrong(f"{box} has one pod", values=values) if box.workload.replicas == 1 else HOLDS
+        pods, values = box.workload, release.repair(box.workload, "identity-replicas")
+        yield HOLDS
+        if pods.replicas == 1:
+            yield Wrong(f"{box} has one pod", values=values)
+        elif pods.replicas and not _is_spread(pods):
+            why = f"nothing keeps the {pods.replicas} pods of {box} apart"
+            yield Wrong(why, "add a topology spread constraint", values)

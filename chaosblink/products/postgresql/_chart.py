@@ -15,8 +15,8 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
 _MANAGER = re.compile("(?i)repmgr|patroni|spilo|pg_autoctl|stolon")
-_STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']?\s*(?:=|:|TO\b)?\s*["']?(?:(?:ANY|FIRST) +)?([^\s'"])""")
-_BITNAMI_SYNC = "POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS"
+_STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']?(?:(?:ANY|FIRST) +)?"?([^\s'"])""")
+_POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 
 def _operated(one: Object) -> list[dict[str, Any]]:
@@ -42,10 +42,18 @@ def _operated(one: Object) -> list[dict[str, Any]]:
 
 def _repairs(pods: Workload) -> dict[str, Values]:
     if pods.comes_from("cluster.yaml") and pods.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
-        waiting = {"instances": max(3, pods.replicas), "postgresql": {"synchronous": {"method": "any", "number": 1}}}
-        return {"three": {"cluster": {"instances": 3}}, "synchronous": {"cluster": waiting}}
+        one = {"method": "any", "number": 1} | ({"dataDurability": "required"} if _is_lenient(pods) else {})
+        cluster: dict[str, Values] = {
+            "three": {"instances": 3},
+            "synchronous": {"instances": max(3, pods.replicas), "postgresql": {"synchronous": one}},
+            "apart": {"affinity": {"enablePodAntiAffinity": True}},
+            "budget": {"enablePDB": True},
+            "fsync": {"postgresql": {"parameters": {"fsync": "on"}}},
+        }
+        return {name: {"cluster": values} for name, values in cluster.items()}
     if pods.comes_from("pgpool/deployment.yaml"):
-        return {"vault-injection": {"pgpool": {"automountServiceAccountToken": True}}}
+        token = {"automountServiceAccountToken": True}
+        return {"vault-injection": {"pgpool": token}, "poolers": {"pgpool": {"replicaCount": 2}}}
     if not (pods.comes_from("postgresql/statefulset.yaml") and pods.containers[0].variable("REPMGR_PARTNER_NODES")):
         return {}
     names = ", ".join(f'"{pods.name}-{n}"' for n in range(pods.replicas))
@@ -72,6 +80,17 @@ def _clusters(release: Subject, least: int = 2) -> Iterator[tuple[Container, lis
             yield max(data, key=lambda box: box.workload.replicas), data
 
 
+def _is_off(server: Container, name: str) -> bool:
+    """Return whether a setting's last value in CloudNativePG's parameters, the files or the options is off."""
+    written = re.findall(rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.everything)
+    value = text(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
+    return value.lower() in ("off", "local", "false", "no", "0")
+
+
+def _is_lenient(pods: Workload) -> bool:
+    return text(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
+
+
 def _is_scripted(server: Container) -> bool:
     """Return whether settings may come from somewhere that the manifests do not show."""
     is_known = re.fullmatch("postgres(ql)?(-repmgr)?|postgis|timescaledb", server.image)
@@ -81,15 +100,27 @@ def _is_scripted(server: Container) -> bool:
 @rule(
     "postgresql-candidate",
     FAIL_OVER,
-    "PostgreSQL has a standby",
+    "PostgreSQL has a standby that outlives the primary's node",
     effect="the database is down for as long as that server is",
     fix="run three servers under a failover manager",
     experiment=KILL,
 )
 def candidate(release: Subject) -> Found:
     for server, servers in _clusters(release, least=1):
-        values = release.repair(server.workload, "three")
-        yield HOLDS if size(servers) > 1 else Wrong(f"{server} has one server", values=values)
+        pods = server.workload
+        if server.words[:1] == ["sleep"]:
+            yield Wrong(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
+        if size(servers) == 1:
+            yield Wrong(f"{server} has one server", values=release.repair(pods, "three"))
+            continue
+        yield HOLDS
+        spec = at(pods.operated, "spec")
+        is_spread = at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
+        if text(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
+            why = f"nothing keeps the pods of {server} apart"
+            yield Wrong(why, "set `enablePodAntiAffinity: true`", release.repair(pods, "apart"))
+        if text(spec, "enablePDB") == "false" and not pods.selected_by("PodDisruptionBudget", "selector"):
+            yield Wrong(f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(pods, "budget"))
 
 
 @rule(
@@ -148,19 +179,17 @@ def _waits_for(server: Container) -> int:
 def synchronous(release: Subject) -> Found:
     for server, _ in _clusters(release):
         pods, values = server.workload, release.repair(server.workload, "synchronous")
-        level = text(pods.operated, "spec", "postgresql", "parameters", "synchronous_commit")
-        written = re.findall(
-            r"""(?im)^\s*(?:\w+_)?synchronous_commit(?:_mode)?\s*[=:]\s*["']?(\w+)""", server.everything
-        )
-        is_repmgr = server.variable("REPMGR_PARTNER_NODES")
-        if (level or "".join(written[-1:])) in ("off", "local", "false"):
+        is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
+        if _is_off(server, "synchronous_commit"):
             yield Wrong(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
-        elif _waits_for(server) or (server.variable(_BITNAMI_SYNC).strip("0") and not is_repmgr):
+        elif _is_lenient(pods):
+            why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
+            yield Wrong(why, "set it to `required`", values)
+        elif _waits_for(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
             yield HOLDS
-        elif server.variable(_BITNAMI_SYNC).strip("0"):
-            yield Wrong(
-                f"`syncReplication` configures only the first start of the first primary of {server}", "", values
-            )
+        elif is_bitnami_sync:
+            why = f"`syncReplication` configures only the first start of the first primary of {server}"
+            yield Wrong(why, values=values)
         elif server.unseen or (_is_scripted(server) and not re.search("(?i)patroni|spilo", server.everything)):
             yield Unknown(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
         else:
@@ -178,7 +207,7 @@ def synchronous(release: Subject) -> Found:
 def spare_standby(release: Subject) -> Found:
     for server, servers in _clusters(release):
         own = at(server.workload.operated, "spec", "postgresql", "synchronous")
-        is_required = own and text(own, "dataDurability") != "preferred"
+        is_required = own and not _is_lenient(server.workload)
         is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
         if (needed := _waits_for(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
             why = f"a commit in {server} waits for {needed} of {size(servers) - 1} standbys"
@@ -199,30 +228,33 @@ def fencing(release: Subject) -> Found:
         if server.variable("REPMGR_PARTNER_NODES"):
             yield Unexamined(f"whether an old primary of {server} leads again, which no value of that chart prevents")
             if server.variable("REPMGR_FENCE_OLD_PRIMARY") not in ("yes", "true"):
-                yield Wrong(
-                    f"{server} does not fence an old primary", values=release.repair(server.workload, "fencing")
-                )
+                values = release.repair(server.workload, "fencing")
+                yield Wrong(f"{server} does not fence an old primary", values=values)
 
 
 @rule(
     "postgresql-persistence",
     FAIL_OVER,
-    "PostgreSQL's data outlives its pod",
-    effect="a replaced pod starts with an empty database",
+    "PostgreSQL's data outlives its pod and its node",
+    effect="a server returns with an empty or a damaged database",
     fix="put the data on a volume claim",
     experiment="postgresql-all-kill",
 )
 def persistence(release: Subject) -> Found:
-    for server in (box for _, servers in _clusters(release, least=1) for box in servers if not box.workload.operated):
-        values = release.repair(server.workload, "persistence")
-        yield HOLDS if server.keeps() else Wrong(f"the data of {server} is on no volume claim", values=values)
+    for server in (box for _, servers in _clusters(release, least=1) for box in servers):
+        pods = server.workload
+        yield HOLDS
+        if not (pods.operated or server.keeps()):
+            yield Wrong(f"the data of {server} is on no volume claim", values=release.repair(pods, "persistence"))
+        if _is_off(server, "fsync"):
+            yield Wrong(f"`fsync` is off in {server}", "set it to `on`", release.repair(pods, "fsync"))
 
 
 @rule(
     "postgresql-service",
     FAIL_OVER,
     "The clients' address follows PostgreSQL's primary",
-    effect="writes reach a standby, which refuses them",
+    effect="writes do not reach the primary",
     fix="connect through the pooler, or through the Service for the primary",
     experiment=KILL,
 )
@@ -231,3 +263,8 @@ def service(release: Subject) -> Found:
         chooses = any(re.search("target_session_attrs|targetServerType", box.everything) for box in pods.containers)
         only_reads = all(re.search("pg_dump|pg_basebackup", box.everything) for box in pods.containers)
         yield HOLDS if chooses or only_reads else wrong
+    for pods in release.workloads if any(_clusters(release)) else ():
+        is_pooler = any(_POOLER.fullmatch(box.image) for box in pods.containers)
+        if is_pooler and all(box.is_in_front for box in pods.containers) and not pods.is_job:
+            why = f"{pods} has one pod, and all clients of that pooler depend on it"
+            yield Wrong(why, "run two poolers", release.repair(pods, "poolers")) if pods.replicas == 1 else HOLDS

@@ -14,21 +14,26 @@ from chaosblink.report._chart_reading import FAIL_OVER
 KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
 _NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
 _USES_SENTINELS = re.compile(r"""(?i)\b26379\b|sentinels?(_?enabled)?["']?[=:] *["']?(true|yes|1)\b""")
+_NEEDED = re.compile(r"""(?im)(?:^[ \t]*|--)rename-command +["']?(SLAVEOF|CONFIG|CLIENT|MULTI|EXEC)\b""")
+"""The commands of the transaction with which Sentinel promotes a replica. It fails if one of them is unknown."""
+_LONGEST_WAIT_MS = 120_000
+"""The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
+_OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!rename-command|min-replicas|# End).")
 _BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
+    count = max(3, pods.replicas)
     if pods.comes_from("redis-ha-statefulset.yaml"):
         return {
-            "sentinels": {"replicas": max(3, pods.replicas), "sentinel": {"quorum": max(3, pods.replicas) // 2 + 1}},
-            "replica": {"replicas": max(3, pods.replicas), "redis": {"config": {"min-replicas-to-write": 1}}},
+            "sentinels": {"replicas": count, "sentinel": {"quorum": count // 2 + 1}},
+            "replica": {"replicas": count, "redis": {"config": {"min-replicas-to-write": 1}}},
             "volume": {"persistentVolume": {"enabled": True}},
             "chart-budgets": {"podDisruptionBudget": {"maxUnavailable": 1}},
-            "chart-placement": {"hardAntiAffinity": True},
         }
     if not any(map(pods.comes_from, _BITNAMI)) or "/opt/bitnami/" not in pods.containers[0].everything:
         return {}
-    count, budget = max(3, pods.replicas), {"create": True, "maxUnavailable": 1, "minAvailable": ""}
+    budget = {"create": True, "maxUnavailable": 1, "minAvailable": ""}
     sentinel = {"enabled": True, "quorum": count // 2 + 1}
     watched = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
     is_old = pods.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in pods.containers[0].mounts
@@ -41,6 +46,8 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
         "vault-injection": {"replica": {"automountServiceAccountToken": True}},
     }
+    if _OWN_SETTINGS.search("\n".join(pods.containers[0].readable.values())):
+        del with_sentinels["replica"]  # it would replace the user's own `configuration`
     return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
 
 
@@ -64,6 +71,17 @@ def _hidden(server: Container) -> Unknown | None:
 
 def _is_cluster(server: Container) -> bool:
     return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
+
+
+def _idle(server: Container) -> Wrong | Unknown | None:
+    """Say so if no other pod can reach a server or a Sentinel."""
+    if server.words[:1] == ["sleep"]:
+        return Wrong(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
+    binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
+    is_tunnelled = any(re.search("tunnel|proxy|envoy", box.image) for box in server.workload.containers)
+    if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
+        return _hidden(server) or Wrong(f"{server} binds only the loopback address", "add the pod's address to `bind`")
+    return HOLDS
 
 
 def _watched(release: Subject) -> Iterator[tuple[list[Container], list[Container]]]:
@@ -94,6 +112,12 @@ def candidate(release: Subject) -> Found:
             yield Wrong(f"every server of {named(servers)} has `replica-priority 0`", "raise the priority")
         else:
             yield HOLDS
+    for servers, sentinels in _watched(release):
+        yield from map(_idle, [*servers, *sentinels])
+        for server, name in ((box, name.upper()) for box in servers for name in _NEEDED.findall(box.everything)):
+            if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
+                why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
+                yield _hidden(sentinels[0]) or Wrong(why, "keep that command, and deny it to clients with an ACL")
 
 
 def _quorum(sentinel: Container) -> int:
@@ -104,13 +128,17 @@ def _quorum(sentinel: Container) -> int:
 @rule(
     "sentinel-quorum",
     FAIL_OVER,
-    "The Sentinels keep their quorum without one of them",
-    effect="no replica is promoted",
+    "The Sentinels agree on a failover in time, without one of them",
+    effect="no replica is promoted, or only after minutes",
     fix="run at least three Sentinels, with a majority as their quorum",
     experiment=KILL,
 )
 def quorum(release: Subject) -> Found:
     for servers, sentinels in _watched(release):
+        waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
+        if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
+            why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
+            yield Wrong(why, "lower `down-after-milliseconds`, for example to 5000")
         count, agreed = size(sentinels), _quorum(sentinels[0])
         if count - 1 >= (needed := max(agreed, count // 2 + 1)):
             yield HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _hidden(sentinels[0])
@@ -125,9 +153,8 @@ def _password(box: Container, infix: str = "") -> Value | None:
     """Return the password that Bitnami's scripts use. A file wins over a variable."""
     if file := box.variable(f"(REDIS|VALKEY){infix}_PASSWORD_FILE"):
         return box.files.get(file, Value(None, f"the file {file}"))
-    return next(
-        (one for name, one in box.variables.items() if re.fullmatch(f"(REDIS|VALKEY){infix}_PASSWORD", name)), None
-    )
+    pattern = f"(REDIS|VALKEY){infix}_PASSWORD"
+    return next((one for name, one in box.variables.items() if re.fullmatch(pattern, name)), None)
 
 
 @rule(
@@ -145,20 +172,11 @@ def masterauth(release: Subject) -> Found:
             yield _hidden(server)
             written, sent = _setting(server, "requirepass"), _setting(server, "(?:master|primary)auth")
             could_lead = bool(sentinels) or re.search("(replica|slave)of", server.everything)
-            if (
-                written
-                and could_lead
-                and not _hidden(server)
-                and not re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
-            ):
+            is_literal = "$" not in f"{written}{sent}"
+            may_send = _hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
+            if written and could_lead and not may_send:
                 yield Wrong(f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password")
-            elif (
-                written
-                and sent
-                and written != sent
-                and "$" not in written + sent
-                and not _setting(server, "masteruser")
-            ):
+            if written and sent not in (None, "", written) and not _setting(server, "masteruser") and is_literal:
                 yield Wrong(f"`requirepass` and `masterauth` of {server} differ")
             for sentinel in sentinels if written else ():
                 if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:

@@ -120,6 +120,11 @@ zitadel:
   replicaCount: 3
   resources: {requests: {cpu: 1, memory: 2Gi}, limits: {cpu: 2, memory: 4Gi}}
   pdb: {enabled: true, minAvailable: 2}
+  topologySpreadConstraints:
+    - maxSkew: 1
+      topologyKey: kubernetes.io/hostname
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector: {matchLabels: {app.kubernetes.io/name: zitadel, app.kubernetes.io/component: start}}
   initJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}}
   setupJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}}
   env:

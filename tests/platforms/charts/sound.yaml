@@ -6,7 +6,7 @@ kind: ConfigMap
 metadata: {name: settings}
 data:
   vault.hcl: |
-    listener "tcp" { tls_cert_file = "/tls/tls.crt" }
+    listener "tcp" { address = "[::]:8200" tls_cert_file = "/tls/tls.crt" }
     storage "raft" {
       path = "/data/raft"
       retry_join { leader_api_addr = "https://vault-0.vault-internal:8200" }
@@ -111,6 +111,7 @@ spec:
     metadata: {labels: {app: login}, annotations: {vault.hashicorp.com/agent-inject: "true"}}
     spec:
       serviceAccountName: login
+      topologySpreadConstraints: [{topologyKey: login}]
       containers:
         - name: zitadel
           image: example.test/zitadel:4

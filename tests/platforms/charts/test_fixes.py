@@ -17,10 +17,13 @@ pytestmark = pytest.mark.usefixtures("has_helm")
 SHOP = Path(__file__).with_name("shop")
 INJECTED = r"podAnnotations.vault\.hashicorp\.com/agent-inject=true"
 RAFT = "server.ha.raft.enabled=true"
+OWN_CONFIG = 'server.ha.raft.config=storage"raft"{}seal"awskms"{}'
 CASES = [
     ("vault", "", "vault-storage"),
+    ("vault", "server.livenessProbe.enabled=true", "vault-config"),
     ("vault", RAFT, "vault-join"),
     ("vault", f"{RAFT} server.ha.replicas=2", "vault-quorum"),
+    ("vault", f"{RAFT} server.ha.replicas=2 {OWN_CONFIG}", "vault-quorum"),
     ("vault", f"{RAFT} server.dataStorage.enabled=false", "vault-persistence"),
     ("vault", "server.ha.disruptionBudget.enabled=false", "chart-budgets"),
     ("vault", "server.ha.disruptionBudget.maxUnavailable=2", "chart-budgets"),
@@ -48,10 +51,17 @@ CASES = [
     ("pg", "postgresql.pdb.create=false", "chart-budgets"),
     ("pg", "postgresql.podAntiAffinityPreset=", "chart-placement"),
     ("pg", f"postgresql.{INJECTED}", "vault-injection"),
+    ("pg", f"pgpool.{INJECTED}", "vault-injection"),
+    ("pg", "", "postgresql-service"),
+    ("cnpg", "cluster.affinity.enablePodAntiAffinity=false", "postgresql-candidate"),
+    ("cnpg", "cluster.enablePDB=false", "postgresql-candidate"),
+    ("cnpg", "cluster.postgresql.parameters.fsync='off'", "postgresql-persistence"),
+    ("cnpg", "cluster.postgresql.synchronous.dataDurability=preferred", "postgresql-synchronous"),
     ("cnpg", "cluster.instances=1", "postgresql-candidate"),
     ("cnpg", "", "postgresql-synchronous"),
     ("cnpg", "cluster.postgresql.synchronous.number=2", "postgresql-spare-standby"),
     ("zitadel", "replicaCount=1", "identity-replicas"),
+    ("zitadel", "", "identity-replicas"),
     ("zitadel", "", "chart-budgets"),
     ("zitadel", "", "chart-hooks"),
 ]
@@ -92,6 +102,12 @@ def check(chart: Path, settings: list[str], rule: str, folder: Path) -> None:
 def test_the_snippet_removes_the_finding(key: str, settings: str, rule: str, tmp_path: Path) -> None:
     database = ["cnpg.enabled=true"] if key == "zitadel" else []
     check(SHOP, [*database, *(f"{key}.{one}" for one in ["enabled=true", *settings.split()])], rule, tmp_path)
+
+
+def test_no_snippet_replaces_the_users_own_redis_settings(tmp_path: Path) -> None:
+    (own := tmp_path / "own.yaml").write_text("sessions: {enabled: true, replica: {configuration: maxmemory 1gb}}")
+    found = {each.rule: each for each in read_chart(Chart(str(SHOP), (str(own),)), with_values=False).results}
+    assert (found["redis-lone-master"].status, found["redis-lone-master"].snippet) == ("fail", "")
 
 
 @pytest.mark.long

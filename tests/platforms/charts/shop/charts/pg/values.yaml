@@ -7,3 +7,4 @@ postgresql:
   automountServiceAccountToken: false
   initdbScripts: {}
   pdb: {create: true, maxUnavailable: 1}
+pgpool: {replicaCount: 1, podAnnotations: {}, automountServiceAccountToken: false}

@@ -2,6 +2,7 @@ injector: {replicas: 1, podDisruptionBudget: {}}
 server:
   dataStorage: {enabled: true, size: 1Gi}
   service: {publishNotReadyAddresses: true}
+  livenessProbe: {enabled: false, path: "/v1/sys/health?standbyok=true"}
   ha:
     replicas: 3
     disruptionBudget: {enabled: true, maxUnavailable: 1}

@@ -18,6 +18,7 @@ spec:
         - name: vault
           image: example.test/vault:1
           ports: [{containerPort: 8200}]
+          {{ with .Values.server.livenessProbe }}{{ if .enabled }}livenessProbe: {httpGet: {path: {{ quote .path }}}}{{ end }}{{ end }}
           volumeMounts: [{name: config, mountPath: /vault/config}, {name: data, mountPath: /vault/data}]
       volumes: [{name: config, configMap: {name: vault}}, {{ include "data" (and $ha.raft.enabled .Values.server.dataStorage.enabled) }}]
 ---

@@ -3,9 +3,11 @@ kind: Deployment
 metadata: {name: zitadel}
 spec:
   replicas: {{ .Values.replicaCount }}
+  selector: {matchLabels: {app: zitadel}}
   template:
     metadata: {labels: {app: zitadel, app.kubernetes.io/component: start}}
     spec:
+      topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
       containers: [{name: zitadel, image: example.test/zitadel:4, args: [start], env: [{name: ZITADEL_DATABASE_POSTGRES_HOST, value: db-rw}]}]
 ---
 apiVersion: batch/v1

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: cache}
 data:
-  replica.conf: {{ printf "include /opt/bitnami/redis/etc/common.conf\n%s" $it.configuration | quote }}
+  replica.conf: {{ printf "include /opt/bitnami/redis/etc/common.conf\n# User-supplied replica configuration:\n%s\n# End" $it.configuration | quote }}
   sentinel.conf: sentinel monitor mymaster cache-0.cache 6379 {{ .Values.sentinel.quorum }}
 ---
 apiVersion: apps/v1

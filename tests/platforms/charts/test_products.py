@@ -1,0 +1,136 @@
+"""Mistakes in one product's own settings, and sound settings that look like them."""
+
+from pathlib import Path
+
+import pytest
+
+from chaosblink.platforms._charts import reading
+from chaosblink.report._chart_reading import ChartResult
+
+SOUND = Path(__file__).with_name("sound.yaml").read_text()
+Changes = dict[str, str]
+VAULT, SEAL, REDIS = "ports: [{containerPort: 8200}]", 'seal "awskms" {', "appendonly yes"
+PATRONI, SENTINEL = 'synchronous_mode: true}}"', "sentinel auth-pass"
+LOCAL = 'listener "tcp" { address = "127.0.0.1:8100" tls_disable = 1 }'
+STATUS = "{exec: {command: [sh, -c, vault status -tls-skip-verify]}}"
+OWN_NAME = "env: [{name: VAULT_CLUSTER_ADDR, value: 'https://$(HOSTNAME).vault-internal:8201'}]"
+CNPG = "{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: other}, spec: {instances: 3, %s}}"
+SIDECAR = "{name: front, image: nginx, ports: [{containerPort: 443}]}"
+WAITS = "postgresql: {synchronous: {number: 1}}"
+
+
+def beside(old: str, *lines: str) -> Changes:
+    """Add fields to the container that has the field `old`."""
+    return {old: "\n          ".join([old, *lines])}
+
+
+def liveness(query: str) -> Changes:
+    return beside(VAULT, f"livenessProbe: {{httpGet: {{path: '/v1/sys/health?{query}'}}}}")
+
+
+def added(manifest: str) -> Changes:
+    return {"apiVersion: v1\nkind: List": f"{manifest}\n---\napiVersion: v1\nkind: List"}
+
+
+def pooler(replicas: int, *images: str) -> Changes:
+    boxes = ", ".join(f"{{name: {image}, image: example.test/{image}:1}}" for image in images)
+    spec = f"{{replicas: {replicas}, template: {{spec: {{containers: [{boxes}]}}}}}}"
+    return added(f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: front}}, spec: {spec}}}")
+
+
+UNSEALER = pooler(1, "bank-vaults") | {SEAL: f"# {SEAL}"}
+MISTAKES: list[tuple[str, str, Changes]] = [
+    ("vault-config", "only on the loopback", {"[::]:8200": "127.0.0.1:8200"}),
+    ("vault-config", "only on the loopback", {'address = "[::]:8200"': ""}),
+    ("vault-config", "tls_cert_file", {"/tls/tls.crt": "/certs/tls.crt", SEAL: f"{LOCAL} {SEAL}"}),
+    ("vault-config", "that is uninitialised", liveness("standbyok=true")),
+    ("vault-config", "that is a standby", liveness("perfstandbyok=true&uninitcode=204")),
+    ("vault-config", "that is sealed", liveness("standbyok=true&uninitcode=204") | UNSEALER),
+    ("vault-config", "uninitialised or sealed", beside(VAULT, f"livenessProbe: {STATUS}") | UNSEALER),
+    ("vault-join", "uses http on port 8200, but its listener has https", {"https://vault-": "http://vault-"}),
+    ("vault-join", "uses https on port 8201", {"internal:8200": "internal.default.svc:8201"}),
+    ("vault-join", "same `cluster_addr`", {SEAL: f'cluster_addr = "https://vault-internal:8201" {SEAL}'}),
+    ("vault-join", "no name until it is ready", beside(VAULT, OWN_NAME, f"readinessProbe: {STATUS}")),
+    ("vault-auto-unseal", "no `seal` in use", {SEAL: f'{SEAL} disabled = "true"'}),
+    (
+        "vault-injection",
+        "a second time",
+        beside("args: [start]", "volumeMounts: [{name: a, mountPath: /vault/secrets}]")
+        | {"serviceAccountName: login": "volumes: [{name: a, emptyDir: {}}]"},
+    ),
+    (
+        "identity-replicas",
+        "2 pods of Deployment login apart",
+        {"login\n      topologySpreadConstraints": "login\n      x"},
+    ),
+    ("postgresql-candidate", "`sleep`", beside("ports: [{containerPort: 5432}]", "command: [sleep, infinity]")),
+    ("postgresql-candidate", "apart", added(CNPG % f"{WAITS}, affinity: {{enablePodAntiAffinity: false}}")),
+    (
+        "postgresql-candidate",
+        "no disruption budget",
+        added(CNPG.replace("other", "other, namespace: b") % f"{WAITS}, enablePDB: false"),
+    ),
+    ("postgresql-synchronous", "commits alone", added(CNPG % WAITS.replace("1", "1, dataDurability: preferred"))),
+    ("postgresql-synchronous", "asynchronously", {PATRONI: "}}\\nsynchronous_standby_names = ''\""}),
+    ("postgresql-persistence", "`fsync` is off", {PATRONI: 'synchronous_mode: true}}\\nfsync = off"'}),
+    ("postgresql-persistence", "`fsync` is off", beside("ports: [{containerPort: 5432}]", "args: [-c, fsync=off]")),
+    ("postgresql-service", "Deployment front has one pod", pooler(1, "pgpool")),
+    ("redis-candidate", "`sleep`", beside("name: redis}]", "command: [sleep, infinity]")),
+    ("redis-candidate", "cache binds only", {REDIS: "bind 127.0.0.1 -::1"}),
+    ("redis-candidate", "watchers binds only", {SENTINEL: f"bind localhost\n    {SENTINEL}"}),
+    ("redis-candidate", "renames SLAVEOF", {REDIS: 'rename-command slaveof ""'}),
+    ("redis-candidate", "renames CONFIG", {REDIS: "rename-command CONFIG hidden"}),
+    (
+        "sentinel-quorum",
+        "wait 3600 s",
+        {SENTINEL: f"sentinel down-after-milliseconds mymaster 3600000\n    {SENTINEL}"},
+    ),
+]
+HARMLESS: list[Changes] = [
+    {SEAL: f"{LOCAL} {SEAL}"},
+    {
+        "[::]:8200": "127.0.0.1:8200",
+        "        - name: vault\n": f"        - {SIDECAR}\n        - name: vault\n",
+    },
+    {"https://vault-0.vault-internal:8200": "http://vault.example.org:80"},
+    {"service_registration": f'{SEAL} disabled = "true" }} service_registration'},
+    liveness("standbyok=true&uninitcode=204"),
+    liveness("standbycode=204&uninitcode=204&sealedcode=204") | UNSEALER,
+    beside(VAULT, "livenessProbe: {exec: {command: [sh, -c, 'vault status; test $? != 1']}}"),
+    beside(VAULT, OWN_NAME) | {SEAL: f'cluster_addr = "https://vault-internal:8201" {SEAL}'},
+    beside(VAULT, OWN_NAME, f"readinessProbe: {STATUS}") | {"None,": "None, publishNotReadyAddresses: true,"},
+    added(CNPG % f"{WAITS}, affinity: {{enablePodAntiAffinity: false}}, topologySpreadConstraints: [{{maxSkew: 1}}]"),
+    {PATRONI: 'synchronous_mode: true}}\\nfsync = off\\nfsync = on"'},
+    pooler(2, "pgpool"),
+    pooler(1, "pgbouncer", "app"),
+    pooler(1, "pgpool2-exporter"),
+    {REDIS: "bind 127.0.0.1 $POD_IP"},
+    {REDIS: 'rename-command FLUSHALL ""'},
+    {
+        REDIS: "rename-command CONFIG hidden",
+        SENTINEL: f"sentinel rename-command mymaster CONFIG hidden\n    {SENTINEL}",
+    },
+    {SENTINEL: f"sentinel down-after-milliseconds mymaster 60000\n    {SENTINEL}"},
+]
+
+
+def broken(changes: Changes, folder: Path) -> dict[str, ChartResult]:
+    manifests = SOUND
+    for old, new in changes.items():
+        assert old in manifests
+        manifests = manifests.replace(old, new)
+    (file := folder / "all.yaml").write_text(manifests)
+    results = reading.read_manifests(str(file), "default").results
+    return {one.rule: one for one in results if one.status in ("fail", "unknown")}
+
+
+@pytest.mark.parametrize(("rule", "words", "changes"), MISTAKES, ids=[f"{one[0]}: {one[1]}" for one in MISTAKES])
+def test_one_mistake_breaks_one_rule(rule: str, words: str, changes: Changes, tmp_path: Path) -> None:
+    found = broken(changes, tmp_path)
+    assert found.keys() == {rule}
+    assert words in found[rule].why
+
+
+@pytest.mark.parametrize("changes", HARMLESS)
+def test_a_sound_setting_breaks_nothing(changes: Changes, tmp_path: Path) -> None:
+    assert broken(changes, tmp_path) == {}
