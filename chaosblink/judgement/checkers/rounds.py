@@ -280,14 +280,19 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
 
 
 def _original_of(folder: Path, settings: Mapping[str, Any]) -> str:
-    """Return the folder of the run whose round this one is a copy of; empty if it is no copy."""
+    """Return the folder of the run whose round this one is a copy of; empty if it is no copy.
+
+    No two rounds begin in the same nanosecond. If both name their own folder, the first is taken for the original.
+    """
     named, began = Path(str(settings.get("folder", ""))), settings.get("monotonic_ns")
-    if began is None or named.parts in ((), folder.parts[-2:]):
+    if began is None or not named.parts:
         return ""
-    with suppress(HistoryError, OSError, ValueError):
-        original = folder.parent.parent / named
-        if _object(original / "round.json").get("monotonic_ns") == began:
-            return str(named)
+    earlier = (Path(*each.parts[-2:]) for each in sorted(folder.parent.glob("round-*")) if each.name < folder.name)
+    for original in (*([] if named.parts == folder.parts[-2:] else [named]), *earlier):
+        with suppress(HistoryError, OSError, ValueError):
+            its = _object(folder.parent.parent / original / "round.json")
+            if (its.get("monotonic_ns"), its.get("folder")) == (began, str(original)):
+                return str(original)
     return ""
 
 
