@@ -29,6 +29,7 @@ from chaosblink.report.downtime import (
 )
 from chaosblink.report.downtime import STALL_MS as STALL_MS
 from chaosblink.report.figures import RoundFigures
+from chaosblink.report.offered import _before_faults
 from chaosblink.report.served import SLOW
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, counted, word_of
 
@@ -265,12 +266,17 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     if any(path in (LOGIN, LOCUST) for one in rounds for path in one.served.aided):
         answer = _but(answer, [f"logins {ONLY_AFTER_UNDO}"], FAIL)
-    if out := sum(one.people["gave up"] + one.people["crowded"] for one in rounds):
-        word = _verdict_of(judged, "people")
-        when = " while logins were down" if word == PASS else ""
-        who = "1 person" if out == 1 else f"{out:,} people"
-        answer = _but(answer, [f"{who} never got in{when}"], FAIL if word == FAIL else NOT_RUN)
-    return answer
+    word = _verdict_of(judged, "people")
+    when = " while logins were down" if word == PASS else ""
+    down_ms = max((one.locked_out.down_ms for one in rounds), default=0)
+    if when and down_ms > (answer.figures.get("down") or 0) + 100:  # a row rounds to 0.1 s
+        when += f" ({seconds(down_ms)} with all failed logins and background requests)"
+    counts = {
+        when: sum(one.people["gave up"] + one.people["crowded"] for one in rounds),
+        " before the fault": _before_faults([one.locked_out for one in rounds]),
+    }
+    said = [f"{'1 person' if n == 1 else f'{n:,} people'} never got in{time}" for time, n in counts.items() if n]
+    return _but(answer, said, FAIL if word == FAIL else NOT_RUN)
 
 
 def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:

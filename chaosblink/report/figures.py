@@ -22,7 +22,7 @@ from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, 
 from chaosblink.report._overview.maintenance import Watched, watched
 from chaosblink.report._overview.stated_load import sent
 from chaosblink.report.evidence import Evidence, evidence
-from chaosblink.report.offered import people
+from chaosblink.report.offered import _locked_out, _LockedOut, people
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
@@ -94,6 +94,7 @@ class RoundFigures:
     """The requests a second that each source of load really sent."""
     libraries: dict[str, float] = field(default_factory=dict)
     """The ms without service of each stock client."""
+    locked_out: _LockedOut = field(default_factory=_LockedOut)
 
     @property
     def name(self) -> str:
@@ -209,6 +210,7 @@ def figures(recorded: Round) -> RoundFigures:
         maintenance=maintenance,
         sent=sent(recorded),
         libraries={} if t0 is None else _libraries(recorded),
+        locked_out=_LockedOut() if t0 is None else _locked_out(recorded),
     )
 
 

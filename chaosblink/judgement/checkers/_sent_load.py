@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
+from itertools import pairwise
+from statistics import median
 from typing import Final
 
-from chaosblink.history import LOCUST
+from chaosblink.history import ARRIVALS, LOCUST
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
 
@@ -30,6 +33,26 @@ def shortfall(recorded: Round) -> str:
         f"Locust sent only {int(100 * share)} % of its {round(rate, 1):g} requests a second "
         f"({100 * LEAST_SHARE:g} % needed): give it more CPU, or choose a lower --load"
     )
+
+
+def _without_people(recorded: Round) -> str:
+    """Say for how long Locust's requests were recorded but not its people; nothing if a visit explains that time."""
+    if not recorded.arrivals or LOCUST not in recorded.clients:
+        return ""
+    sent = sorted(op.start for op in recorded.clients[LOCUST].operations)
+    if not sent:
+        return ""
+    dues = sorted(each.due for each in recorded.arrivals)
+    apart = median([later - due for due, later in pairwise(dues)] or [0])
+    slowest = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
+    visits = [(each.due, each.end) for each in recorded.arrivals]
+    held_back, longest = _held_back(recorded), 0
+    for (_, start), (end, _) in pairwise(joined([(sent[0], sent[0]), *visits, (sent[-1], sent[-1])])):
+        if between := sent[bisect_left(sent, start) : bisect_right(sent, end)]:
+            longest = max(longest, between[-1] - between[0] - covered(held_back, between[0], between[-1]))
+    if longest <= VISIT_NS + max(apart, min(slowest, VISIT_NS)):
+        return ""
+    return f"{ARRIVALS} is incomplete: it has no people for {longest / 1e9:.1f} s in which Locust sent requests"
 
 
 def _share_of_people(recorded: Round) -> float:

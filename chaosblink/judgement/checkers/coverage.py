@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
-from chaosblink.judgement.checkers._sent_load import shortfall
+from chaosblink.judgement.checkers._sent_load import _without_people, shortfall
 from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -116,7 +116,7 @@ def without_load(recorded: Round) -> str:
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded)
+    return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded) or _without_people(recorded)
 
 
 def _end_of(file: Path) -> tuple[int, int]:

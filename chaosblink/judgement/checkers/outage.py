@@ -15,7 +15,14 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, err
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, covered, fills_a_window, joined
+from chaosblink.judgement.checkers.windows import (
+    SHORTEST_NS,
+    Span,
+    by_outcome,
+    fills_a_window,
+    joined,
+    overlap,
+)
 
 RETRY_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
@@ -48,6 +55,8 @@ class Outage:
     """Start and end of each interruption, in ms after t0."""
     served_ms: float = 0.0
     """The part of `whole_at_least_ms` in which the path worked, but for less than a window. Promises ignore it."""
+    down_spans: tuple[tuple[float, float], ...] = ()
+    """The stretches that make up `down_ms`, in ms after t0."""
 
     @property
     def down_ms(self) -> float:
@@ -131,14 +140,22 @@ def _with_service(found: Outage, after: list[Operation], away: list[Span], t0: i
     """
     spans = [(0.0, found.at_least_ms), *(found.spans if found.ms is not None else ())]
     counted = joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans)
-    good, served = sorted(op.end for op in after if op.outcome == "ok"), 0
+    good, served = sorted(op.end for op in after if op.outcome == "ok"), list[Span]()
     for (before, start), (end, later) in pairwise([(t0 - SHORTEST_NS, t0), *away]):
         successes = good[bisect_left(good, start) : bisect_right(good, end)]
         lasts = end - start >= max(_LUCKY_NS, min(SHORTEST_NS, start - before, later - end))
         is_steady = all(last - first < SHORTEST_NS for first, last in pairwise([start, *successes, end]))
         if lasts and is_steady and len(successes) > _LUCKY_OPERATIONS:
-            served += covered(counted, start, end)
-    return replace(found, served_ms=milliseconds(served))
+            served.append((start, end))
+    down = counted
+    for start, end in served:
+        down = [part for first, last in down for part in ((first, min(last, start)), (max(first, end), last))]
+        down = [(first, last) for first, last in down if first < last]
+    return replace(
+        found,
+        served_ms=milliseconds(overlap(counted, served)),
+        down_spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in down if start < end),
+    )
 
 
 def outage_of(client: Client, t0: int) -> Outage:

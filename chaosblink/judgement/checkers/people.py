@@ -5,44 +5,63 @@ from __future__ import annotations
 from collections import Counter
 
 from chaosblink.history import ARRIVALS, Arrival
+from chaosblink.judgement.checkers._sent_load import _without_people
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, LOAD, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.windows import Span, joined
 
 _FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
 
 
 @checks(ARRIVALS, HISTORY, LOAD, TIMELINE, T0, sampled=False)
 def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
-    """Check that at most `bound` people never got in from the fault on. Only `in_outage` counts those in an outage.
+    """Check that at most `bound` people never got in. Only `in_outage` counts those in an outage.
 
     A person gives up within seconds, so counting those would overrule the promise that says how long it may last.
     """
     arrived = [each for each in recorded.arrivals if each.end > recorded.hit_at and each.outcome != "behind"]
     out = [each for each in arrived if each.outcome in _FATES]
-    counted = out if in_outage else _beside_outages(recorded, out)
+    early = _before_the_fault(recorded)
+    counted = early + (_beside(_down(recorded), out) if out and not in_outage else out)
     if len(counted) > bound:
         fates = Counter(_FATES[each.outcome] for each in counted)
         detail = ("" if in_outage else " while logins were up") + ": "
         detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
-        return Finding.of(
-            "fail", len(counted), Fact(What.LOCKED_OUT, count=len(counted), of=len(arrived), detail=detail)
-        )
+        detail += f" ({len(early)} before the fault)" if early else ""
+        fact = Fact(What.LOCKED_OUT, count=len(counted), of=len(arrived) + len(early), detail=detail)
+        return Finding.of("fail", len(counted), fact)
     if not any(each.outcome == "in" for each in arrived):
         return unknown("no arriving person was seen to get in after the fault")
-    excused = f"; {len(out) - len(counted)} came while logins were down" if len(out) > len(counted) else ""
+    if incomplete := _without_people(recorded):
+        return unknown(incomplete)
+    in_outages = len(out) + len(early) - len(counted)
+    excused = f"; {in_outages} came while logins were down" if in_outages else ""
     return Finding("pass", len(counted), f"{len(arrived) - len(out)} of {len(arrived)} people got in{excused}")
 
 
-def _beside_outages(recorded: Round, people: list[Arrival]) -> list[Arrival]:
-    """Return the people whose whole visit lay outside the interruptions of the login prober and of Locust."""
-    t0 = recorded.hit_at
-    outages = [outage_of(client, t0) for client in recorded.users_of(LOGIN)] if people else []
-    spans = [*(span for each in outages for span in each.spans), *((0.0, each.ms) for each in outages if each.ms)]
-    return [
-        each
-        for each in people
-        if not any(start <= milliseconds(each.end - t0) and milliseconds(each.due - t0) <= end for start, end in spans)
-    ]
+def _down(recorded: Round) -> list[Span]:
+    """Return when logins were down after the fault, for the login prober or for Locust (ns)."""
+    t0, spans = recorded.hit_at, list[tuple[float, float]]()
+    for each in (outage_of(client, t0) for client in recorded.users_of(LOGIN)):
+        spans += [*each.down_spans, *(each.spans if each.ms is None else ())]  # `down_ms` is then only a lower bound
+    return joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans)
+
+
+def _before_the_fault(recorded: Round) -> list[Arrival]:
+    """Return the people who never got in before the fault, although no login failed meanwhile.
+
+    Failed logins at that time have their own promises, or belong to the previous round.
+    """
+    out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in _FATES]
+    clients = [each.operations for each in recorded.users_of(LOGIN) if each.operations] if out else []
+    began = max((operations[0].start for operations in clients), default=0)
+    failing = joined((op.start, op.end) for operations in clients for op in operations if op.outcome != "ok")
+    return _beside(failing, [each for each in out if each.due >= began])
+
+
+def _beside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:
+    """Return the people whose whole visit lay outside the spans."""
+    return [each for each in people if not any(start <= each.end and each.due <= end for start, end in spans)]

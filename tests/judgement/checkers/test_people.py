@@ -3,15 +3,18 @@
 import json
 import shutil
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from chaosblink.history import ARRIVALS, Arrival, write_lines
-from chaosblink.judgement.checkers import people
+from chaosblink.judgement.checkers import people, proof
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import load
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import judge
+from chaosblink.report import answers
+from chaosblink.report.figures import figures
 from chaosblink.runs import evidence
 from tests.support.synthetic_run import build
 
@@ -46,6 +49,12 @@ def person(recorded, due_s, outcome):
     return Arrival(due, due + (outcome != "crowded") * SECOND, outcome, 1, 22)
 
 
+def crowd(recorded):
+    """Return people who get in for as long as Locust sends requests."""
+    dues = range(recorded.load[0]["start"], recorded.load[-1]["end"], SECOND // 2)
+    return [Arrival(due, due + SECOND // 5, "in", 1, 22) for due in dues]
+
+
 def amiss(run):
     return {each.promise: each for each in judge(run) if each.verdict not in ("pass", "not run")}
 
@@ -56,10 +65,10 @@ def test_only_an_outage_of_logins_excuses_a_person_who_never_gets_in(recorded, o
     assert back_s > 1
 
     def verdict(due_s, **arguments):
-        arrivals = [person(recorded, 20, "in"), person(recorded, due_s, outcome)]
+        arrivals = [*crowd(recorded), person(recorded, due_s, outcome)]
         return people.check(replace(recorded, arrivals=arrivals), 0, **arguments).verdict
 
-    assert [verdict(due_s) for due_s in (-5, 0.5, back_s + 2)] == ["pass", "pass", "fail"]
+    assert [verdict(due_s) for due_s in (-1.5, 0.5, back_s + 2)] == ["fail", "pass", "fail"]
     assert verdict(0.5, in_outage=True) == "fail"
 
 
@@ -86,6 +95,14 @@ def test_a_copy_does_not_replace_a_planned_round(run, original, copy):
     assert (found.verdict, found.why, found.measured["n"]) == ("unknown", why, 1)
 
 
+def test_a_renumbered_copy_does_not_replace_a_planned_round(run):
+    copy = shutil.copytree(run / KILL / "round-01", run / KILL / "round-02", dirs_exist_ok=True)
+    note(copy, folder=f"{KILL}/round-02", round=2, seed=7)
+    found = amiss(run)["postgresql-writes-back"]
+    assert (found.verdict, found.measured["n"]) == ("unknown", 1)
+    assert f"round-02 is a copy of {KILL}/round-01" in found.why
+
+
 def test_a_further_copy_is_no_further_round(run):
     shutil.copytree(run / KILL / "round-01", run / KILL / "round-03")
     assert [each.number for each in read_run(run).experiments[0].rounds] == [1, 2]
@@ -101,3 +118,62 @@ def test_a_recording_that_lacks_its_last_line_is_missing_evidence(run, name):
     found = amiss(run)["recording-counts"]
     assert found.verdict == "unknown"
     assert f"{name} ends early, with {len(lines) - 1} of {len(lines)} lines" in found.why
+
+
+@pytest.mark.parametrize(("start_s", "end_s"), [(1, 999), (-999, 12), (8, 16)])
+def test_people_must_be_recorded_for_as_long_as_requests(recorded, start_s, end_s):
+    whole = replace(recorded, arrivals=crowd(recorded))
+    left = [each for each in whole.arrivals if not start_s < (each.due - recorded.hit_at) / SECOND < end_s]
+    for check, bound in ((people.check, 0), (proof.recording, 20)):
+        assert check(whole, bound).verdict == "pass"
+        found = check(replace(whole, arrivals=left), bound)
+        assert (found.verdict, "arrivals.jsonl is incomplete" in found.why) == ("unknown", True)
+
+
+def with_failures(recorded, logins, requests=()):
+    """Return the round with a crowd, in which only the logins and requests in these spans (s) fail."""
+
+    def fails(start, spans):
+        return any(first < (start - recorded.hit_at) / SECOND < last for first, last in spans)
+
+    operations = [
+        replace(op, end=op.start + SECOND // 100, outcome="fail" if fails(op.start, logins) else "ok")
+        if op.path == "login"
+        else op
+        for op in recorded.operations
+    ]
+    sent = [each | {"end": each["start"] + 1, "ok": not fails(each["start"], requests)} for each in recorded.load]
+    return replace(recorded, operations=operations, load=sent, arrivals=crowd(recorded))
+
+
+def with_people(recorded, *dues_s):
+    return replace(recorded, arrivals=[*recorded.arrivals, *(person(recorded, due, "crowded") for due in dues_s)])
+
+
+def test_service_between_two_failures_excuses_no_person(recorded):
+    flapping = with_failures(recorded, [(0, 0.5), (4.8, 5.3)])
+    found = outage_of(flapping.clients["login"], flapping.hit_at)
+    assert found.down_ms < 2000 < 5000 < found.ms
+    assert sum(end - start for start, end in found.down_spans) == pytest.approx(found.down_ms, abs=1)
+    assert [people.check(with_people(flapping, due), 0).verdict for due in (0.3, 2.5, 5.2)] == ["pass", "fail", "pass"]
+
+
+def remarks(*rounds):
+    kept = ({"verdict": "pass"}, SimpleNamespace(checker="people", arguments={}))
+    return answers.logins([kept], [*map(figures, rounds)]).remarks
+
+
+def test_the_row_gives_the_time_that_excused_people_if_it_is_longer_than_its_figure(recorded):
+    assert "1 person never got in while logins were down" in remarks(with_people(with_failures(recorded, [(0, 2)]), 1))
+    said = remarks(with_people(with_failures(recorded, [(0, 2)], [(10, 12)]), 1, 11))[-1]
+    assert said.startswith("2 people never got in while logins were down (")
+    assert said.endswith(" s with all failed logins and background requests)")
+
+
+def test_people_before_the_fault_are_counted_once(recorded):
+    early = with_failures(recorded, [(-2, -1)])
+    early = replace(early, arrivals=[*early.arrivals, person(recorded, -2, "gave up")])
+    assert people.check(early, 0).verdict == "pass"
+    assert "1 person never got in before the fault" in remarks(early)
+    previous = replace(early, events=[replace(each, at=each.at - 3 * SECOND) for each in early.events])
+    assert [each for each in remarks(previous, early) if "never got in before" in each] == []
