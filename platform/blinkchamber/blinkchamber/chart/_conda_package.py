@@ -47,5 +47,5 @@ if __name__ == "__main__":
         unpack(input(), sys.argv[1], sys.argv[2], Path(sys.argv[3]))
     except Exception as error:  # rattler's errors have no common base
         said = re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split()))
-        print(NO_CONNECTION if "error sending request" in said else said)
+        print(NO_CONNECTION if "error sending request" in said else said, flush=True)  # its threads may crash the exit
         sys.exit(1)
