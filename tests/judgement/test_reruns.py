@@ -100,5 +100,5 @@ def test_the_data_checkers_exist_and_judge_no_times() -> None:
 def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
     untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
     repeated = {"alert", "configured", "metric", "proof", "recording", "normal_service", "residue", "restored_within"}
-    repeated |= {"recovers_unaided", "failover", "leader_stays"}
+    repeated |= {"recovers_unaided", "failover", "leader_stays", "people"}
     assert {name for name in untimed if not _is_final(name)} == repeated

@@ -208,7 +208,7 @@ def test_litter_and_respelt_names_are_no_change():
     (run / "__MACOSX/logs").mkdir(parents=True)
     for name in (".DS_Store", "Thumbs.db", "desktop.ini", "__MACOSX/logs/._a", "index.html:Zone.Identifier"):
         (run / name).write_text("litter")
-        assert f"ignored: {name}" in verify(0, run)
+        assert f"ignored: {name}" in verify(0, run, "--verbose")
 
 
 @pytest.mark.parametrize("name", [".DS_Store/page.html", "__MACOSX/page.html", "__MACOSX/round-01/._a", "Thumbs.db.js"])
