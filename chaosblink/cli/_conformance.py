@@ -109,14 +109,14 @@ def conformance(
         raise PlatformError("ask about running servers and about a chart or manifests in separate commands")
     from chaosblink.report._clusters import METRICS, Clusters
 
-    folder = output or RUNS.with_name("conformance") / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
+    folder = output or _reports(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     if why := unwritable(folder.absolute()):
         raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
     if (folder / "run.json").exists():
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
     read = [each for source in sources for each in _read(name, source, strict)]
-    clusters = Clusters(read or [replace(_read_files(**of_chart), strict=strict)])
+    clusters = Clusters(read or [_read_files(**of_chart)])
     if len(clusters.every) == 1 and clusters.worst.error:
         if (folder / METRICS).exists():  # a job that has worked before must learn of it
             clusters.write(folder)
@@ -124,6 +124,14 @@ def conformance(
     click.echo(clusters.text())
     click.echo(f"report: {clusters.write(folder)}")
     sys.exit(clusters.exit_code)
+
+
+def _reports(reads_files: bool) -> Path:
+    """Return where reports go without --output. That is never inside a chart, because Helm would pack them."""
+    usual = RUNS.with_name("conformance")
+    if reads_files and any((folder / "Chart.yaml").exists() for folder in usual.resolve().parents):
+        return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "chaosblink", usual.name)
+    return usual
 
 
 def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> Readiness:

@@ -12,12 +12,12 @@ from typing import Any
 from chaosblink.platforms._charts.objects import at, each, merged, text
 from chaosblink.yaml_files import _documents
 
-_WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|templates/.*|charts/[^/]*\.tgz)$")
+_WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
 
 
 @dataclass(frozen=True, repr=False)
 class ChartFiles:
-    """A chart that Helm has already rendered, so its size and form are sound."""
+    """A chart that Helm has already loaded, so its size and form are sound."""
 
     files: dict[str, bytes]
 
@@ -40,6 +40,12 @@ class ChartFiles:
     @property
     def templates(self) -> str:
         return "\n".join(self.text(name) for name in self.files if re.match("templates/(?!NOTES.txt)", name))
+
+    @property
+    def wording(self) -> str:
+        """The text of its own and its sub-charts' templates and schemas, which holds no values."""
+        own = [self.text(name) for name in self.files if re.match(r"templates/|values\.schema|Chart", name)]
+        return "\n".join([*own, *(one.wording for one in self.children().values())])
 
     @property
     def dependencies(self) -> list[dict[str, Any]]:

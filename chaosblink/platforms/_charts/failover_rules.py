@@ -8,14 +8,21 @@ from collections.abc import Iterator
 from typing import Any
 
 from chaosblink import components
+from chaosblink.components.rules import Unexamined
 from chaosblink.platforms._charts.addresses import Address, spreads_over
 from chaosblink.platforms._charts.objects import Object, at, each, listed, matches, number, text, texts
 from chaosblink.platforms._charts.release import Container, Workload
-from chaosblink.platforms._charts.rules import HOLDS, Found, Subject, Wrong, rule
+from chaosblink.platforms._charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
 from chaosblink.report._chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
+_STORES = "postgres(ql)?|pg|redis|valkey|dragonfly|vault|openbao|keycloak|mysql|mariadb|mongodb|innodb|xtradb|crdb|etcd"
+_OPERATED_STORE = re.compile(
+    rf"(?i)({_STORES})(cluster|failover|replication|sentinel|community|server|instance)? "
+    rf"|^(\w*cluster|database) .*({_STORES}|stackgres|kubeblocks|everest)"
+)
+"""The kind and the group of an operator's object that stands for a database, and not for a user or a backup."""
 
 
 def _redundant(release: Subject) -> list[Workload]:
@@ -25,11 +32,26 @@ def _redundant(release: Subject) -> list[Workload]:
 
 
 @rule(
+    "chart-stores",
+    FAIL_OVER,
+    "BlinkChaos can read every database of the release",
+    effect="its failover is not judged",
+    fix="test it on a cluster, and turn this rule off",
+)
+def stores(release: Subject) -> Found:
+    for one in (one for one in release.foreign if _OPERATED_STORE.search(f"{one.kind} {one.group}")):
+        yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
+    for pods in (one for one in release.workloads if not any(box.kind for box in one.containers)):
+        if pods.object.kind == "StatefulSet" and pods.replicas:
+            yield Unexamined(f"the failover of {pods}, whose server BlinkChaos does not know")
+
+
+@rule(
     "chart-placement",
     FAIL_OVER,
     "The servers of a store ask for different nodes",
     effect="one lost node can take all of them",
-    fix="add a pod anti-affinity or a topology spread constraint",
+    fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
 )
 def placement(release: Subject) -> Found:
     for pods in _redundant(release):
@@ -37,12 +59,22 @@ def placement(release: Subject) -> Found:
         if not any(kind.leading or kind.name in _electors() for kind in kinds):
             continue
         yield HOLDS
-        is_spread = any(at(pods.spec, "affinity", "podAntiAffinity").values())
         if text(pods.spec, "nodeName") or _NODE in at(pods.spec, "nodeSelector"):
             yield Wrong(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
-        elif not (is_spread or listed(pods.spec, "topologySpreadConstraints")):
+        elif not _is_spread(pods):
             why = f"nothing keeps the {pods.replicas} pods of {pods} apart"
             yield Wrong(why, values=release.repair(pods, "chart-placement"), about=pods)
+
+
+def _is_spread(pods: Workload) -> bool:
+    """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
+    apart = at(pods.spec, "affinity", "podAntiAffinity")
+    terms = [at(one, "podAffinityTerm") or one for key in apart for one in each(apart, key)]
+    return any(
+        pods.may_match(at(one, "labelSelector")) and pods.namespace in (listed(one, "namespaces") or [pods.namespace])
+        for one in (*terms, *each(pods.spec, "topologySpreadConstraints"))
+        if one.get("labelSelector") is not None  # without one, it selects no pod
+    )
 
 
 def _electors() -> list[str]:
@@ -170,7 +202,9 @@ def _not_the_leader(release: Subject, address: Address, server: Container) -> st
     service = address.found_in(release)
     if not service or server.workload.replicas < 2:
         return ""
-    if address.pod or any(key.endswith("/pod-name") for key in texts(service.spec, "selector")):
+    if address.pod or any(
+        key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in texts(service.spec, "selector")
+    ):
         return "which is always the same pod"
     count = spreads_over(release, service, server.kind)
     return f"which leads to all {count} servers" if count > 1 else ""

@@ -19,8 +19,10 @@ from typing import Any
 
 from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError, one_line
+from chaosblink.platforms._charts import helm_errors
+from chaosblink.platforms._charts.chart_files import ChartFiles
 from chaosblink.platforms._charts.objects import at, each, flattened, limited_text, merged, plain, text
-from chaosblink.platforms.redaction import NAMED, without_secrets
+from chaosblink.platforms.redaction import without_secrets
 from chaosblink.state import write_private
 from chaosblink.yaml_files import _documents
 
@@ -29,7 +31,11 @@ PINNED, KUBERNETES = "4.2.0", "1.34.3"
 DOWNLOADS = "https://get.helm.sh"
 WITHIN_S = 120
 """Seconds for one call of Helm."""
-_TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
+_BEFORE_THE_VALUES = re.compile(
+    "release name|invalid release name|file '|validation: chart|library charts|an error occurred while checking for",
+    re.IGNORECASE,
+)
+"""How the errors begin that cannot quote a value."""
 
 
 @dataclass(frozen=True)
@@ -136,10 +142,10 @@ class Renderer:
     def _run(self, *words: str | Path, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
         return _call([self._helm, *words], given, **variables)
 
-    def _must(self, advice: str, *words: str | Path, **variables: str) -> str:
+    def _must(self, advice: str, *words: str | Path, **variables: str) -> None:
+        """Run a command that gets no values."""
         if (done := self._run(*words, **variables)).returncode:
-            raise PlatformError(f"{self._safe(_reason(done.stderr))}; {advice}")
-        return done.stdout
+            raise PlatformError(f"{without_secrets(helm_errors.reason(done.stderr))[:500]}; {advice}")
 
     def _local_chart(self) -> Path:
         if (path := Path(self.chart.source)).exists():
@@ -163,14 +169,9 @@ class Renderer:
             self.skipped_schema = True
             self.skip_schema()
             done = self._template(*self._settings())
-        if not done.returncode:
-            return done.stdout
-        reason = _reason(done.stderr)
-        if "failed parsing --set" in reason:
-            raise PlatformError("Helm cannot read a --set; write it as in `--set key=value`")
-        if not (_TEMPLATE.search(reason) or re.search("schema|kubeVersion", reason)):
-            raise PlatformError(f"Helm cannot read {self.chart.source}: {self._safe(reason)}")
-        raise RenderError(self._safe(_cause(reason)))
+        if done.returncode:
+            raise self._failure(done.stderr)
+        return done.stdout
 
     def skip_schema(self) -> None:
         """Stop checking the values against the chart's schema, which Helm can since 3.16."""
@@ -189,8 +190,9 @@ class Renderer:
         (echo := self._folder / "echo" / "templates").mkdir(parents=True, exist_ok=True)
         (echo.parent / "Chart.yaml").write_text("apiVersion: v2\nname: echo\nversion: 1.0.0\n")
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
-        printed = self._must("check the values", "template", echo.parent, *self._files, *self._settings())
-        return merged(self.given, at(_documents(printed, "the values")[0][1], "all"))
+        if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
+            raise PlatformError("Helm cannot print the values; check them with `helm template`")
+        return merged(self.given, at(_documents(done.stdout, "the values")[0][1], "all"))
 
     def _settings(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
@@ -222,32 +224,21 @@ class Renderer:
         self._must(advice, "dependency", "build", copy, **variables)
         self.path = copy
 
-    def _safe(self, line: str) -> str:
-        """Remove whatever the values hold under a secret's name, and cut the line."""
-        pairs = [(".".join(path), plain(value)) for path, value in flattened(self.given)]
-        pairs += re.findall("([^,=]+)=([^,]*)", ",".join(self.chart.settings + self.chart.strings))
-        secret = rf"(?i)({NAMED}|key|auth)[^.]*(?<!name)$"
-        known = [value for key, value in pairs if re.search(secret, key) and value not in ("true", "false", "None")]
-        return without_secrets(line.replace(f"{self._folder}/", "")[:5000], known)[:500]
-
-
-def _reason(errors: str) -> str:
-    reason = re.split(r"(?m)^Error: ", errors, maxsplit=1)[-1]  # warnings come first
-    return " ".join(reason.replace("Use --debug flag to render out invalid YAML", "").split()) or "Helm has failed"
-
-
-def _cause(reason: str) -> str:
-    """Reduce Helm's chain of calls to the template that fails and the last cause. Quoted templates are left out."""
-    short = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", reason)
-    places = _TEMPLATE.findall(short)
-    if not places:
-        return short
-    (first, line), (last, _) = places[0], places[-1]
-    if "error calling tpl" in short and (function := re.search(r'function "\w+" not defined', short)):
-        value = found[0] if (found := re.findall(r"\.Values\.([\w.]+)", short)) else "a value"
-        return f"{first}{line}: {value} goes through `tpl`, where {function[0]}; escape its braces as {{{{`...`}}}}"
-    *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', short)
-    chart, lender = (place.partition("/templates/")[0] for place in (first, last))
-    if not (lender.startswith(chart) or chart.startswith(lender) or lender.count("/charts/") < 2):
-        return f"{first}{line}: it gets the helper in {last}, which overrides its own of the same name: {end}"
-    return f"{first}{line}: {end}"
+    def _failure(self, errors: str) -> Exception:
+        """Return what to raise for a failed `helm template`. Its message repeats no value."""
+        line = helm_errors.reason(errors)
+        if "failed parsing --set" in line:
+            return PlatformError("Helm cannot read a --set; write it as in `--set key=value`")
+        if _BEFORE_THE_VALUES.match(line):
+            return PlatformError(f"Helm cannot read {self.chart.source}: {without_secrets(line)[:500]}")
+        if line.startswith("chart requires kubeVersion"):
+            return RenderError(line[:500])
+        given = list(flattened(self.given))
+        settings = re.findall("([^,=]+=)?([^,]*)", ",".join(self.chart.settings + self.chart.strings))
+        values = [plain(value) for _, value in given] + [value for _, value in settings]
+        if helm_errors.TEMPLATE.search(line) or "specifications of the schema" in line:
+            keys = [".".join(key) for key, _ in given] + [key for key, _ in settings]
+            return RenderError(helm_errors.cause(line, " ".join([ChartFiles.read(self.path).wording, *keys]), values))
+        copy = re.match(r"failed to parse .*?values-(\d+)\.yaml: (.*)", line)
+        name, line = (self.chart.files[int(copy[1])], copy[2]) if copy else (self.chart.source, line)
+        return PlatformError(f"Helm cannot read {name}: {helm_errors.cause(line, '', values)}; try `helm template`")

@@ -103,6 +103,7 @@ class Object:
         self.kind, self.name = text(self.data, "kind"), text(self.data, "metadata", "name")
         self.spec, self.annotations = at(self.data, "spec"), texts(self.data, "metadata", "annotations")
         self.written_namespace = text(self.data, "metadata", "namespace")
+        self.group = text(self.data, "apiVersion").rpartition("/")[0]
         self.hooks = set(re.findall(r"[\w-]+", self.annotations.get("helm.sh/hook", "")))
 
     def __str__(self) -> str:

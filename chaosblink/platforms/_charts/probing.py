@@ -69,6 +69,28 @@ class Prober:
                     waiting += split(rest) if len(rest) == len(group) else [rest] if rest else []
         return idle, {key for group in waiting for key in group}
 
+    def only_together(self, changes: Mapping[Key, Any]) -> set[Key]:
+        """Return the keys whose changes have an effect together, as when a template joins them with `or`.
+
+        Changes are piled up for as long as the render stays the same. That blames only the last of several, so the
+        blamed ones go first in the next round.
+        """
+        blamed: list[Key] = []
+        while True:
+            piled, before = dict[Key, Any](), len(blamed)
+            waiting = [[key] for key in reversed(blamed)] + [[key for key in changes if key not in blamed]]
+            while waiting:
+                group = waiting.pop(0)
+                tried = piled | {key: changes[key] for key in group}
+                if not group or (self.renders < MOST_RENDERS and self._is_unchanged(self._render_each([tried])[0])):
+                    piled = tried
+                elif len(group) > 1:
+                    waiting = split(group) + waiting
+                elif group[0] not in blamed:
+                    blamed += group
+            if len(blamed) == before:
+                return set(blamed)
+
 
 def split(keys: list[Key]) -> list[list[Key]]:
     """Divide keys at the first level on which they differ."""

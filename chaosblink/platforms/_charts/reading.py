@@ -6,6 +6,7 @@ A command that installs a chart calls `read_chart(chart, with_values=False)`, an
 from __future__ import annotations
 
 import datetime
+import re
 import shlex
 import tempfile
 from collections.abc import Mapping
@@ -96,7 +97,11 @@ def _with_addresses(off: Mapping[str, str]) -> dict[str, str]:
 def _subject(found: list[objects.Object], namespace: str) -> Subject:
     if len(found) > objects.MOST_OBJECTS:
         raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
-    return Subject(found, namespace)
+    release = Subject(found, namespace)
+    for box in release.servers:
+        if not re.fullmatch("[0-9]*", objects.text(box.workload.object.spec, "replicas")):
+            raise PlatformError(f"`replicas` of {box} is no whole number; fill in any placeholder first")
+    return release
 
 
 def _judged(release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:

@@ -15,8 +15,17 @@ from chaosblink.components import signs
 from chaosblink.platforms._charts.objects import Object, at, each, listed, matches, nested, number, plain, text, texts
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
-_SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|pod-name$|pod-index$")
-"""Labels that a running pod gets from its controller or from itself."""
+_SET_LATER = re.compile(
+    r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$|^(vault|openbao)-version$"
+)
+"""Labels that a running server gets from its operator or from itself."""
+_FROM_CONTROLLER = {
+    "StatefulSet": "apps.kubernetes.io/pod-index|controller-revision-hash",
+    "DaemonSet": "controller-revision-hash|pod-template-generation",
+    "Deployment": "pod-template-hash",
+    "Job": "(batch.kubernetes.io/)?(job-name|controller-uid|job-completion-index)",
+}
+"""The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
 SECRET, CONFIG_MAP = "Secret", "ConfigMap"
 known_signs = cache(signs.every)
@@ -70,7 +79,7 @@ class Release:
         """Return the workloads among whose pods a Service chooses."""
         selector = texts(service.spec, "selector")
         near = [one for one in self.workloads if one.namespace == service.namespace] if selector else []
-        return [one for one in near if _can_have(one.labels, selector)]
+        return [one for one in near if one.may_match({"matchLabels": selector}, with_role=True)]
 
     @cached_property
     def servers(self) -> list[Container]:
@@ -93,13 +102,13 @@ class Release:
     @cached_property
     def custom(self) -> list[Object]:
         """The objects of operators, which may create further objects."""
-        groups = [(one, text(one.data, "apiVersion").rpartition("/")[0]) for one in self.objects]
-        return [one for one, group in groups if "." in group and not group.endswith((".k8s.io", ".coreos.com"))]
+        return [one for one in self.objects if "." in one.group and not one.group.endswith((".k8s.io", ".coreos.com"))]
 
-
-def _can_have(labels: dict[str, str], selector: dict[str, str]) -> bool:
-    fixed = {key: value for key, value in selector.items() if key in labels or not _SET_LATER.search(key)}
-    return bool(fixed) and fixed.items() <= labels.items()
+    @cached_property
+    def foreign(self) -> list[Object]:
+        """The objects of the operators whose pods and Services are not known."""
+        known = {Object(pods.operated).group for pods in self.workloads}
+        return [one for one in self.custom if one.group not in known]
 
 
 def content_of(holder: Object) -> dict[str, str]:
@@ -153,10 +162,23 @@ class Workload:
         near = [one for one in self.release.every(kind) if one.namespace == self.namespace]
         return [one for one in near if self.may_match(at(one.spec, key))]
 
-    def may_match(self, selector: dict[str, Any]) -> bool:
-        """Return whether a selector can select one of its pods, once they have their numbers and roles."""
-        later = {key: value for key, value in texts(selector, "matchLabels").items() if _SET_LATER.search(key)}
-        return matches(selector, {key: value for key, value in later.items() if key != "role"} | self.labels)
+    def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
+        """Return whether a selector can select one of its pods, once they have their numbers and roles.
+
+        Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
+        """
+        wanted = list(texts(selector, "matchLabels").items())
+        for term in (term for term in each(selector, "matchExpressions") if "Not" not in text(term, "operator")):
+            wanted += [(text(term, "key"), plain(one)) for one in listed(term, "values") or [f"{self.name}-0"]]
+        may_lead = any(key in self.labels for key, _ in wanted) or any(box.kind for box in self.containers)
+        roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
+        added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
+        return matches(selector, (roles if may_lead else {}) | added | self.labels)
+
+    def _gets_from_controller(self, key: str, value: str) -> bool:
+        if key == "statefulset.kubernetes.io/pod-name":
+            return self.object.kind == "StatefulSet" and value.rpartition("-")[0] == self.name
+        return bool(re.fullmatch(_FROM_CONTROLLER.get(self.object.kind.removeprefix("Cron"), ""), key))
 
     def comes_from(self, template: str) -> bool:
         """Return whether a template with this path made it. Unlike a chart's name, an alias does not change that."""

@@ -16,7 +16,7 @@ from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
 from chaosblink.platforms._charts import addresses
-from chaosblink.platforms._charts.objects import Object, merged
+from chaosblink.platforms._charts.objects import Object, flattened, merged
 from chaosblink.platforms._charts.release import Container, Release, Workload
 from chaosblink.report._chart_reading import ChartResult, Expected
 
@@ -117,7 +117,7 @@ class ChartRule:
             has_gaps=bool(unknown),
             unexamined=_distinct(one.what for one in said if isinstance(one, Unexamined)),
             expected=_distinct(one.what for one in said if isinstance(one, Expected)),
-            snippet=yaml.dump(values, Dumper=_Dumper, sort_keys=False, width=200) if values else "",
+            snippet=_snippet(values) if values else "",
         )
         return result if said else None
 
@@ -153,6 +153,13 @@ def product_modules() -> list[Any]:
 
 def _distinct(lines: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, lines)))
+
+
+def _snippet(values: Values) -> str:
+    """Return values as YAML, with a warning for each text or list, which Helm replaces and does not merge."""
+    whole = [".".join(key) for key, value in flattened(values) if isinstance(value, list) or "\n" in str(value)]
+    notes = "".join(f"# This replaces any {key} of your own: merge the two.\n" for key in whole)
+    return notes + yaml.dump(values, Dumper=_Dumper, sort_keys=False, width=200)
 
 
 class _Dumper(yaml.SafeDumper):

@@ -3,18 +3,45 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from difflib import get_close_matches
 
 from chaosblink.platforms._charts.addresses import Address, nearest_service
-from chaosblink.platforms._charts.objects import Object, each, number, text, texts
+from chaosblink.platforms._charts.objects import Object, at, each, matches, number, text, texts
 from chaosblink.platforms._charts.release import CONFIG_MAP, SECRET, Reference, Workload, content_of
-from chaosblink.platforms._charts.rules import HOLDS, Found, Subject, Wrong, rule
+from chaosblink.platforms._charts.rules import HOLDS, Found, Subject, Wrong, kill_of, named, rule, size
 from chaosblink.report._chart_reading import START, Expected
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
 """Annotations with which a controller copies an object into other namespaces."""
 _BEFORE = "pre-install"
+
+
+@rule(
+    "chart-workloads",
+    START,
+    "Every workload gets its pods, and every server a disk of its own",
+    effect="these pods never run",
+    fix="give the pods' template the labels of the selector",
+)
+def workloads(release: Subject) -> Found:
+    for pods in release.workloads:
+        is_refused = not pods.is_job and not matches(at(pods.object.spec, "selector"), pods.labels)
+        yield Wrong(f"the selector of {pods} does not match its own pods") if is_refused else HOLDS
+    for kind in dict.fromkeys(box.kind for box in release.servers):
+        for servers in (one for one in release.sets(kind) if not size(one)):
+            yield Wrong(f"{named(servers)} has zero replicas", "raise the number of replicas")
+    for pods in (box.workload for box in release.servers if box.workload.replicas > 1):
+        if kill_of(pods) and (claim := _shared_claim(pods)):
+            why = f"all {pods.replicas} servers of {pods} keep their data on the one claim {claim}"
+            yield Wrong(why, "give each server its own claim, with `volumeClaimTemplates`")
+
+
+def _shared_claim(pods: Workload) -> str:
+    """Return the claim on which all pods would use the same folder for their data."""
+    mounts = [one for box in pods.containers if box.kind for one in box.mounts.values() if "subPathExpr" not in one]
+    names = [text(one, "name") for one in mounts if "data" in text(one, "name") + text(one, "mountPath")]
+    claims = [text(pods.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
+    return claims[0] if claims and all(claims) and not each(pods.object.spec, "volumeClaimTemplates") else ""
 
 
 @rule(
@@ -78,35 +105,38 @@ def _absent(release: Subject, pods: Workload, needed: Reference, unused: list[Ob
     fix="correct the address",
 )
 def services(release: Subject) -> Found:
-    for pods, addresses in release.addresses.items():
-        for address in addresses:
-            yield HOLDS
-            yield from _unreachable(release, pods, address)
+    used = [(pods, address) for pods, addresses in release.addresses.items() for address in addresses]
+    lost = {(one.service, one.namespace) for _, one in used if missing(release, one)}
+    for pods, address in used:
+        yield _unreachable(release, pods, address)
+        if address.kind and not address.found_in(release) and (address.service, address.namespace) not in lost:
+            yield Expected(f"the Service {address.service} in {address.namespace}")
     for pods in dict.fromkeys(box.workload for box in release.servers if box.workload.replicas > 1):
         name = text(pods.object.spec, "serviceName")
         if name and f".{name}" in pods.containers[0].everything and not release.find("Service", pods.namespace, name):
             yield Wrong(f"{pods} lacks the Service {name}, which gives its pods their names", "add that Service")
 
 
-def _unreachable(release: Subject, pods: Workload, address: Address) -> Iterator[Wrong | Expected]:
+def _unreachable(release: Subject, pods: Workload, address: Address) -> Wrong | None:
     said = f"{pods} connects to {address} ({address.key})"
-    if service := address.found_in(release):
-        ports = [number(one, "port") for one in each(service.spec, "ports")]
-        is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
-        if texts(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
-            if not release.custom:
-                yield Wrong(f"{said}, which selects no pod", "correct the Service's selector")
-        elif address.port and ports and address.port not in ports and not is_only_a_name:
-            yield Wrong(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
-    elif meant := missing(release, address):
-        yield Wrong(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
-    elif address.kind:
-        yield Expected(f"the Service {address.service} in {address.namespace}")
+    if meant := missing(release, address):
+        return Wrong(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
+    if not (service := address.found_in(release)):
+        return HOLDS
+    if texts(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
+        return HOLDS if release.custom else Wrong(f"{said}, which selects no pod", "correct the Service's selector")
+    ports = [number(one, "port") for one in each(service.spec, "ports")]
+    is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
+    if address.port and ports and address.port not in ports and not is_only_a_name:
+        return Wrong(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
+    return HOLDS
 
 
 def missing(release: Subject, address: Address) -> Object | None:
     """Return the Service that an address was meant for; None if it is right, or may belong to another release."""
-    if address.found_in(release) or any(address.service.startswith(one.name) for one in release.custom if one.name):
+    if address.found_in(release) or any(address.service.startswith(one.name) for one in release.foreign if one.name):
+        return None
+    if any(f"'name': '{address.service}'" in str(one.spec) for one in release.custom):  # an operator is asked for it
         return None
     meant = nearest_service(release, address)
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from difflib import SequenceMatcher, get_close_matches
 from functools import cached_property
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -23,8 +24,10 @@ from chaosblink.platforms.redaction import NAMED
 from chaosblink.report._chart_reading import VALUES
 from chaosblink.yaml_files import _documents
 
-_AMOUNT = re.compile(r"true|false|\d{1,4}(m|[KMGT]i?)?")
-"""The only values that a finding shows, because they are no secrets."""
+_AMOUNT = re.compile(
+    r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
+)
+"""The only keys and values that a finding shows, because they are no secrets."""
 _TRIED = 3
 """How many similar keys are tried for an effect."""
 
@@ -111,10 +114,12 @@ class Values:
         switches = [key for key, value in changes.items() if isinstance(value, bool)]
         others = [key for key, value in changes.items() if not isinstance(value, bool)]
         idle, untried = self.prober.without_effect(changes, [*split(switches), *split(others)])
-        # A template may only compare a value, so that any other has the same effect, but not the default.
-        restored = {key: self.defaults[key] for key in changes if key in idle and key in self.defaults}
-        same, unsure = self.prober.without_effect(restored, [list(restored)])
-        return [key for key in changes if key in idle and (key in same or key not in restored)], len(untried | unsure)
+        # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
+        deleted = {key: self.defaults.get(key) for key in changes if key in idle}
+        same, unsure = self.prober.without_effect(deleted, [list(deleted)])
+        backed = self.prober.only_together({key: value for key, value in deleted.items() if key in same})
+        unsure |= backed if self.prober.renders >= MOST_RENDERS else set()
+        return [key for key in changes if key in same - backed], len(untried | unsure)
 
     @cached_property
     def nearest(self) -> dict[Key, Key]:
@@ -144,18 +149,15 @@ class Values:
         for other in (one for one in known if self._may_mean(key, one)):
             is_open = self.defaults[other] in (None, {})
             if likeness := _likeness(_part(key, other) if is_open else key, other, is_open):
-                scored.append((-likeness - (0.1 if other[:-1] in self._busy else 0), other))
-        return [other for _, other in sorted(scored)[:_TRIED]]
+                scored.append((likeness, other))
+        ranked = sorted(scored, reverse=True)[: _TRIED + 1]
+        ties = [rank for rank, (one, other) in enumerate(pairwise(ranked)) if one[0] == other[0]]
+        return [other for _, other in ranked[: min([*ties, _TRIED])]]  # a choice between equals would mislead
 
     def _may_mean(self, key: Key, other: Key) -> bool:
         """Return whether both keys are for one chart, or the first only lacks its chart's name."""
         is_same_chart = other[0] in key or not {key[0], other[0]} & self._inherited.keys()
         return (is_same_chart or other[1:] == key) and other != key[:1] and other[-1] not in self._inherited
-
-    @cached_property
-    def _busy(self) -> set[Key]:
-        """The mappings in which the user sets something with an effect."""
-        return {key[:depth] for key in self.written.keys() - set(self.idle[0]) for depth in range(len(key))}
 
     def layers(self, key: Key) -> Iterator[tuple[str, Any]]:
         """Yield the place and the value of a key, and those in the chart's own values if the user replaces them."""
@@ -184,7 +186,8 @@ def _likeness(key: Key, other: Key, is_open: bool) -> float:
         return 0
     shared, strange = set(key[:-1]) & set(other[:-1]), set(other[:-1]) - set(key[:-1])
     is_common = len(ours) < 8 and not is_open and ours != "env"  # such as `enabled` or `size`
-    if (is_common and len(key) > 2 and key[-2:-1] != other[-2:-1] and not is_below) or len(strange) > 2:
+    has_same_parent = SequenceMatcher(None, "".join(key[-2:-1]), "".join(other[-2:-1])).ratio() >= 0.8
+    if (is_common and not has_same_parent and not is_below) or len(strange) > 2:
         return 0
     return 3 + 2 * alike.ratio() + len(shared) - 1.1 * len(strange)
 
@@ -257,9 +260,10 @@ def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
 
 def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
     for key in keys:
-        wanted, now = plain(values.written[key]), plain(values.now(new + key[len(old) :]))
-        is_safe = _AMOUNT.fullmatch(wanted) and _AMOUNT.fullmatch(now) and not re.search(NAMED, key[-1], re.IGNORECASE)
-        if is_safe and wanted != now:
+        meant = new + key[len(old) :]
+        wanted, now = plain(values.written[key]), plain(values.now(meant))
+        is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
+        if is_safe and wanted != now and not re.search(NAMED, key[-1], re.IGNORECASE):
             yield f", {'where ' + '.'.join(key[len(old) :]) if key != old else 'which'} is {now} and not {wanted}"
 
 

@@ -39,7 +39,7 @@ spec:
   template:
     metadata: {labels: {app: vault, tier: store}}
     spec:
-      topologySpreadConstraints: [{topologyKey: vault}]
+      topologySpreadConstraints: [{labelSelector: {}, topologyKey: vault}]
       containers:
         - name: vault
           image: example.test/openbao:2
@@ -59,7 +59,7 @@ spec:
   template:
     metadata: {labels: {app: cache, tier: store}}
     spec:
-      topologySpreadConstraints: [{topologyKey: cache}]
+      topologySpreadConstraints: [{labelSelector: {}, topologyKey: cache}]
       containers:
         - name: redis
           image: example.test/valkey:8
@@ -76,7 +76,7 @@ spec:
   template:
     metadata: {labels: {app: watchers}}
     spec:
-      topologySpreadConstraints: [{topologyKey: watchers}]
+      topologySpreadConstraints: [{labelSelector: {}, topologyKey: watchers}]
       containers:
         - name: sentinel
           image: example.test/valkey:8
@@ -94,7 +94,7 @@ spec:
   template:
     metadata: {labels: {app: db}}
     spec:
-      topologySpreadConstraints: [{topologyKey: db}]
+      topologySpreadConstraints: [{labelSelector: {}, topologyKey: db}]
       containers:
         - name: postgres
           image: example.test/patroni:4
@@ -111,7 +111,7 @@ spec:
     metadata: {labels: {app: login}, annotations: {vault.hashicorp.com/agent-inject: "true"}}
     spec:
       serviceAccountName: login
-      topologySpreadConstraints: [{topologyKey: login}]
+      topologySpreadConstraints: [{labelSelector: {}, topologyKey: login}]
       containers:
         - name: zitadel
           image: example.test/zitadel:4

@@ -94,7 +94,7 @@ def test_another_command_learns_whether_a_chart_can_start() -> None:
         ({"templates/a.yaml": "a: b\n c: d\n"}, "app/templates/a.yaml: error converting YAML"),
         (
             {"templates/a.yaml": "a: {{ tpl .Values.note . }}", "values.yaml": f"note: '{SECRET} {{{{ secret 1 }}}}'"},
-            'note goes through `tpl`, where function "secret" not defined',
+            "note goes through `tpl`, which lacks one of its functions",
         ),
         (
             {

@@ -14,6 +14,7 @@ SOUND = Path(__file__).with_name("sound.yaml").read_text()
 JOINS = """      retry_join { leader_api_addr = "https://vault-0.vault-internal:8200" }\n"""
 SENTINEL_URL = "redis+sentinel://watchers:26379/mymaster"
 RAFT = SOUND[SOUND.index('storage "raft"') : SOUND.index("    seal")]
+SPREAD = "topologySpreadConstraints: [{labelSelector: {}, topologyKey: db}]"
 MISTAKES = [
     ("chart-volumes", "{name: tls, secret:", "{name: tsl, secret:", "mounts the volume tls"),
     ("chart-references", "key: master}", "key: mastre}", "needs the key mastre"),
@@ -68,8 +69,8 @@ MISTAKES = [
     ("redis-spare-replica", "to-write 1", "to-write 2", "needs 2 of its 2 replicas"),
     ("redis-persistence", "appendonly yes", 'save ""', "neither"),
     ("redis-service", SENTINEL_URL, "redis://cache", "leads to all 3 servers"),
-    ("chart-placement", "topologySpreadConstraints: [{topologyKey: db}]", "", "keeps the 3 pods of StatefulSet db"),
-    ("chart-placement", "topologySpreadConstraints: [{topologyKey: db}]", "nodeName: a", "on one node"),
+    ("chart-placement", SPREAD, "", "keeps the 3 pods of StatefulSet db"),
+    ("chart-placement", SPREAD, "nodeName: a", "on one node"),
     ("chart-budgets", "minAvailable: 2", "minAvailable: 30%", "lets 2 of the 3 pods"),
     ("chart-budgets", "values: [vault]", "values: [vault, login]", "Deployment login has no disruption budget"),
     ("chart-policies", ", endPort: 8201", "", "reaching each other on port 8201"),

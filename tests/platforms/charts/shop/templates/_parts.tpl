@@ -16,6 +16,6 @@ spec: {selector: {matchLabels: {app: {{ index . 0 }}}}, maxUnavailable: {{ index
 {{- end }}
 {{- end }}
 
-{{- define "apart" }}{{ if . }}affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname}]}}{{ end }}{{ end }}
+{{- define "apart" }}{{ if . }}affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {}, topologyKey: kubernetes.io/hostname}]}}{{ end }}{{ end }}
 
-{{- define "data" }}{name: data, {{ if . }}persistentVolumeClaim: {claimName: data}{{ else }}emptyDir: {}{{ end }}}{{ end }}
+{{- define "data" }}{name: data, {{ if . }}hostPath: {path: /data}{{ else }}emptyDir: {}{{ end }}}{{ end }}

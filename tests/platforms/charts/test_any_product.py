@@ -1,0 +1,217 @@
+"""What holds for any product: Helm's errors, labels, workloads, what was not read, and values that work together."""
+
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from chaosblink.cli import _conformance
+from chaosblink.platforms._charts import helm
+
+SOUND = Path(__file__).with_name("sound.yaml").read_text()
+SHOP = Path(__file__).with_name("shop")
+SPREAD = "topologySpreadConstraints: [{labelSelector: {}, topologyKey: db}]"
+OBJECT = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\n"
+CLUSTER = """
+apiVersion: postgresql.cnpg.io/v1
+kind: Cluster
+metadata: {name: pg}
+spec: {instances: 3, managed: {services: {additional: [{serviceTemplate: {metadata: {name: pg-extra}}}]}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec: {containers: [{name: app, image: app, env: [{name: DB, value: "%s"}]}]}
+"""
+needs_helm = pytest.mark.usefixtures("has_helm")
+
+
+def chart(folder: Path, template: str, values: str = "") -> Path:
+    (folder / "app/templates").mkdir(parents=True)
+    (folder / "app/Chart.yaml").write_text("apiVersion: v2\nname: app\nversion: 1.0.0\n")
+    (folder / "app/templates/a.yaml").write_text(template)
+    (folder / "app/values.yaml").write_text(values)
+    return folder / "app"
+
+
+def changed(old: str, new: str) -> str:
+    assert old in SOUND
+    return SOUND.replace(old, new)
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("template", "value", "cause"),
+    [
+        ("a: {{ .Values.x }}", "*canary", "yaml: unknown anchor [left out] referenced"),
+        ("a: {{ .Values.x }}", "{{canary}}", "invalid map key: "),
+        ("{{ range .Values.x }}{{ end }}", "admin:canary", "range can't iterate over [left out]"),
+        ('{{ fail (print "too weak: " (trunc 5 .Values.x)) }}', "canary", "too weak: [left out]"),
+        ("{{ fail (b64enc .Values.x) }}", "canary", "a.yaml:1: [left out]"),
+        ("{{ fail .Values.x }} # canary", "canary", "a.yaml:1: [left out]"),
+        ("{{ fail .Values.x }}", "!#% 4711 canary\ncanary", "a.yaml:1: [left out]"),
+        ("a: {{ tpl .Values.x . }}", "{{canary}}", "x goes through `tpl`"),
+    ],
+)
+def test_a_render_error_repeats_no_part_of_a_value(ask, tmp_path: Path, template: str, value: str, cause: str) -> None:
+    (file := tmp_path / "mine.yaml").write_text(f'x: "{value}"'.replace("\n", r"\n"))
+    answer = ask("--chart", chart(tmp_path, template), "-f", file)
+    assert cause in answer.broken["chart-render"]["why"]
+    for text in (answer.text, *(file.read_text() for file in answer.folder.iterdir())):
+        assert [part for part in ("canar", "Y2FuYXJ5", "!#%", " 4711 ") if part in text] == []
+
+
+@needs_helm
+def test_values_that_helm_cannot_read_are_named_but_not_quoted(ask, tmp_path: Path) -> None:
+    (file := tmp_path / "mine.yaml").write_text("null: canary")
+    for answer, name in (
+        (ask("--chart", SHOP, "-f", file), file),
+        (ask("--chart", chart(tmp_path, "", "password: *canary")), tmp_path / "app"),
+    ):
+        assert (answer.code, answer.text.partition(": ")[0]) == (2, f"Helm cannot read {name}")
+        assert "canary" not in answer.text
+
+
+@needs_helm
+def test_values_that_back_each_other_up_are_not_dead(ask, tmp_path: Path) -> None:
+    template = OBJECT % "a" + "{{ if or .Values.a .Values.b .Values.c }}data: {}{{ end }}{{ if .Values.d }} {{ end }}"
+    answer = ask("--chart", chart(tmp_path, template + "#", "a: false"), "--set", "a=true,b=true,c=on,d=set,e=1")
+    assert answer.broken["values-unread"]["findings"] == ["--set: e has no effect"]
+
+
+@needs_helm
+def test_no_nearest_key_is_a_choice_between_equals_or_another_parts_switch(ask, tmp_path: Path) -> None:
+    values = "{pool: {replicaCount: 1}, db: {replicaCount: 3}, disk: {enabled: false}, auth: {pin: 1111}}"
+    template = OBJECT % "a" + "# {{ .Values.pool.replicaCount }} {{ .Values.db.replicaCount }}"
+    template += " {{ .Values.disk.enabled }} {{ .Values.auth.pin }}"
+    settings = "readers.replicaCount=2,sync.enabled=true,disks.enabled=true,auth.pinn=4711"
+    assert sorted(
+        ask("--chart", chart(tmp_path, template, values), "--set", settings).broken["values-unread"]["findings"]
+    ) == [
+        "--set: auth.pinn has no effect; the nearest key that is read is auth.pin",
+        "--set: disks.enabled has no effect; the nearest key that is read is disk.enabled, which is false and not true",
+        "--set: readers.replicaCount has no effect",
+        "--set: sync.enabled has no effect",
+    ]
+
+
+@needs_helm
+def test_the_report_stays_out_of_a_chart_that_is_the_current_folder(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(folder := chart(tmp_path, OBJECT % "a"))
+    monkeypatch.setattr(_conformance, "RUNS", Path("reports/runs"))  # as in an installed package
+    monkeypatch.setenv("PATH", str(Path(helm.program()).parent), prepend=":")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    before = set(folder.rglob("*"))
+    result = CliRunner().invoke(_conformance.conformance, ["--chart", "."])
+    assert (result.exit_code, set(folder.rglob("*"))) == (0, before)
+    assert Path(result.output.rpartition("report: ")[2].strip()).is_file()
+
+
+@needs_helm
+def test_a_snippet_says_which_text_it_replaces(ask) -> None:
+    snippet = ask("--chart", SHOP, "--set", "sessions.enabled=true").broken["redis-lone-master"]["snippet"]
+    assert snippet.startswith("# This replaces any sessions.replica.configuration of your own")
+
+
+@pytest.mark.parametrize(
+    ("selector", "selects"),
+    [
+        ("statefulset.kubernetes.io/pod-name: watchers-1", True),
+        ("app: watchers, apps.kubernetes.io/pod-index: '1'", True),
+        ("app: watchers, controller-revision-hash: watchers-5d4f", True),
+        ("statefulset.kubernetes.io/pod-name: watcher-1", False),
+        ("app: watchers, pod-template-hash: 5d4f", False),
+    ],
+)
+def test_a_service_may_select_the_labels_that_kubernetes_adds(ask, selector: str, selects: bool) -> None:
+    answer = ask("--manifests", "-", given=changed("selector: {app: watchers}", f"selector: {{{selector}}}"))
+    assert list(answer.broken) == ([] if selects else ["chart-services"])
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "rule", "words"),
+    [
+        ("3 # Vault", "3\n  selector: {matchLabels: {app: x}}", "chart-workloads", "does not match its own pods"),
+        ("3 # Vault", "0", "chart-workloads", "StatefulSet vault has zero replicas"),
+        ("2 # ZITADEL", "0", "chart-workloads", "Deployment login has zero replicas"),
+        ("{}, topologyKey: db", "{matchLabels: {app: x}}, topologyKey: db", "chart-placement", "StatefulSet db"),
+        ("labelSelector: {}, topologyKey: db", "topologyKey: db", "chart-placement", "StatefulSet db"),
+        (
+            SPREAD,
+            "affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: "
+            "[{podAffinityTerm: {labelSelector: {matchLabels: {app: vault}}}}]}}",
+            "chart-placement",
+            "StatefulSet db",
+        ),
+    ],
+)
+def test_a_workload_that_cannot_work_is_named(ask, old: str, new: str, rule: str, words: str) -> None:
+    assert words in ask("--manifests", "-", given=changed(old, new)).broken[rule]["why"]
+
+
+def test_servers_must_not_share_a_claim(ask) -> None:
+    shared = changed("  volumeClaimTemplates: [{metadata: {name: pgdata}}]\n", "")
+    shared = shared.replace(
+        "{name: patroni}}]", "{name: patroni}}, {name: pgdata, persistentVolumeClaim: {claimName: one}}]"
+    )
+    assert "on the one claim one" in ask("--manifests", "-", given=shared).broken["chart-workloads"]["why"]
+    apart = shared.replace("{name: pgdata, mountPath", "{name: pgdata, subPathExpr: $(POD), mountPath")
+    assert ask("--manifests", "-", given=apart).broken == {}
+
+
+@pytest.mark.parametrize(
+    ("address", "works"),
+    [
+        ("host=pg-primary.default.svc password=x port=5432", False),
+        ("dbname=app host='pg-primary'", False),
+        ("Host=pg-primary;Port=5432", False),
+        ("host=pg-rw port=5433 dbname=app", False),
+        ("host=pg-rw port=5432", True),
+        ("host=pg-extra port=5432", True),
+    ],
+)
+def test_a_connection_string_must_name_one_of_the_operators_services(ask, address: str, works: bool) -> None:
+    assert ("chart-services" not in ask("--manifests", "-", given=CLUSTER % address).broken) == works
+
+
+def test_a_missing_service_is_not_also_expected(ask) -> None:
+    given = CLUSTER % "postgres://gone:5432/a redis://gone.default.svc"
+    assert ask("--manifests", "-", given=given).stored["expected"] == []
+
+
+@pytest.mark.parametrize(
+    ("group", "kind", "code"),
+    [
+        ("acid.zalan.do", "postgresql", 1),
+        ("postgres-operator.crunchydata.com", "PostgresCluster", 1),
+        ("stackgres.io", "SGCluster", 1),
+        ("databases.spotahome.com", "RedisFailover", 1),
+        ("secrets.hashicorp.com", "VaultStaticSecret", 0),
+        ("cert-manager.io", "Certificate", 0),
+    ],
+)
+def test_an_unknown_operators_database_is_named_as_not_read(ask, group: str, kind: str, code: int) -> None:
+    answer = ask(
+        "--manifests", "-", given=f"{SOUND}---\n{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: x}}}}"
+    )
+    assert answer.code == code
+    assert (f"the {kind} x was not read" in answer.text) == ("no obstacle" not in answer.text) == bool(code)
+
+
+def test_settings_that_were_not_read_never_give_the_exit_code_0(ask) -> None:
+    answer = ask("--manifests", "-", given=changed("metadata: {name: settings}", "metadata: {name: unrelated}"))
+    assert (answer.code, answer.stored["verdict"], answer.broken) == (1, "UNKNOWN", {})
+    assert "no obstacle" not in answer.text
+    assert "<failure" in (answer.folder / "junit.xml").read_text()
+
+
+def test_an_unknown_server_is_named_as_not_examined(ask) -> None:
+    other = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: queue}}"
+    answer = ask("--manifests", "-", given=f"{SOUND}---\n{other}")
+    assert "no obstacle in the parts that it examined" in answer.text
+    assert "the failover of StatefulSet queue" in answer.text
+
+
+def test_a_placeholder_is_not_taken_for_one_replica(ask) -> None:
+    answer = ask("--manifests", "-", given=changed("3 # Vault", '"${N}"'))
+    assert (answer.code, answer.text.partition(";")[0]) == (2, "`replicas` of StatefulSet vault is no whole number")
