@@ -112,7 +112,7 @@ def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
         return []
     if hosts := re.findall(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):
         port = "".join(re.findall(r"(?i)(?:^|[\s;])port=([0-9]+)", value)[:1])
-        scheme = "postgres" if re.search(r"\b(dbname|sslmode)=", value) else ""
+        scheme = "libpq" if re.search(r"\b(dbname|sslmode)=", value) else ""
         return [(scheme, [f"{one}:{port}" if port and ":" not in one else one for one in hosts[0].split(",")])]
     hosts = [one for one in re.split(r"[,\s]+", value.strip()) if one]
     return [("", hosts)] if _NAMES_A_HOST.search(key) or all(":" in one for one in hosts) else []

@@ -17,12 +17,8 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
-_STORES = "postgres(ql)?|pg|redis|valkey|dragonfly|vault|openbao|keycloak|mysql|mariadb|mongodb|innodb|xtradb|crdb|etcd"
-_OPERATED_STORE = re.compile(
-    rf"(?i)({_STORES})(cluster|failover|replication|sentinel|community|server|instance)? "
-    rf"|^(\w*cluster|database) .*({_STORES}|stackgres|kubeblocks|everest)"
-)
-"""The kind and the group of an operator's object that stands for a database, and not for a user or a backup."""
+_OTHER_STORES = "(?i)pgcluster|stackgres|kubeblocks|mysql|mariadb|mongodb|innodb|xtradb|crdb|dragonfly|etcd|keycloak"
+"""Names of databases and their operators, besides the products' own words."""
 
 
 def _redundant(release: Subject) -> list[Workload]:
@@ -39,11 +35,19 @@ def _redundant(release: Subject) -> list[Workload]:
     fix="test it on a cluster, and turn this rule off",
 )
 def stores(release: Subject) -> Found:
-    for one in (one for one in release.foreign if _OPERATED_STORE.search(f"{one.kind} {one.group}")):
+    for one in (one for one in release.foreign if _is_a_store(one, [*release.words.values(), _OTHER_STORES])):
         yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     for pods in (one for one in release.workloads if not any(box.kind for box in one.containers)):
         if pods.object.kind == "StatefulSet" and pods.replicas:
             yield Unexamined(f"the failover of {pods}, whose server BlinkChaos does not know")
+
+
+def _is_a_store(one: Object, patterns: list[str]) -> bool:
+    """Return whether an operator's object stands for a database's servers, and not for a user or a backup."""
+    is_group = one.kind.endswith(("Cluster", "Failover", "Replication", "Community"))
+    is_one_word = re.fullmatch("[A-Za-z][a-z]*(DB|SQL)?", one.kind)
+    name = f"{one.kind} {one.group}" if is_group else one.kind if is_one_word else ""
+    return any(re.search(pattern, name) for pattern in patterns)
 
 
 @rule(
@@ -61,16 +65,16 @@ def placement(release: Subject) -> Found:
         yield HOLDS
         if text(pods.spec, "nodeName") or _NODE in at(pods.spec, "nodeSelector"):
             yield Wrong(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
-        elif not _is_spread(pods):
+        elif not is_spread(pods):
             why = f"nothing keeps the {pods.replicas} pods of {pods} apart"
             yield Wrong(why, values=release.repair(pods, "chart-placement"), about=pods)
 
 
-def _is_spread(pods: Workload) -> bool:
+def is_spread(pods: Workload) -> bool:
     """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
     apart = at(pods.spec, "affinity", "podAntiAffinity")
     terms = [at(one, "podAffinityTerm") or one for key in apart for one in each(apart, key)]
-    return any(
+    return pods.object.kind == "DaemonSet" or any(
         pods.may_match(at(one, "labelSelector")) and pods.namespace in (listed(one, "namespaces") or [pods.namespace])
         for one in (*terms, *each(pods.spec, "topologySpreadConstraints"))
         if one.get("labelSelector") is not None  # without one, it selects no pod

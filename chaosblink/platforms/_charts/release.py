@@ -15,9 +15,7 @@ from chaosblink.components import signs
 from chaosblink.platforms._charts.objects import Object, at, each, listed, matches, nested, number, plain, text, texts
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
-_SET_LATER = re.compile(
-    r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$|^(vault|openbao)-version$"
-)
+_SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$")
 """Labels that a running server gets from its operator or from itself."""
 _FROM_CONTROLLER = {
     "StatefulSet": "apps.kubernetes.io/pod-index|controller-revision-hash",

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 
 from chaosblink.components.signs import COMPONENT
+from chaosblink.platforms._charts.failover_rules import is_spread
 from chaosblink.platforms._charts.objects import at
 from chaosblink.platforms._charts.release import Container, Workload
 from chaosblink.platforms._charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
 from chaosblink.platforms._charts.start_rules import comes_after
 from chaosblink.report._chart_reading import FAIL_OVER, START
 
-_SPREAD = "topologySpreadConstraints"
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
 )
@@ -23,11 +23,6 @@ def _zitadels(release: Subject) -> list[Container]:
     return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
 
 
-def _is_spread(pods: Workload) -> bool:
-    asked = [*at(pods.spec, "affinity", "podAntiAffinity").values(), pods.spec.get(_SPREAD)]
-    return any(asked) or pods.object.kind == "DaemonSet"
-
-
 def _repairs(pods: Workload) -> dict[str, Values]:
     if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
         return {}
@@ -37,7 +32,8 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     if pods.labels.get(COMPONENT) != "start":
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
-    apart = {} if _is_spread(pods) else {_SPREAD: [spread | {"labelSelector": at(pods.object.spec, "selector")}]}
+    own = spread | {"labelSelector": at(pods.object.spec, "selector")}
+    apart = {} if is_spread(pods) else {"topologySpreadConstraints": [own]}
     two = {"replicaCount": 2} if pods.replicas == 1 else {}
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
@@ -94,6 +90,6 @@ def replicas(release: Subject) -> Found:
         yield HOLDS
         if pods.replicas == 1:
             yield Wrong(f"{box} has one pod", values=values)
-        elif pods.replicas and not _is_spread(pods):
+        elif pods.replicas and not is_spread(pods):
             why = f"nothing keeps the {pods.replicas} pods of {box} apart"
             yield Wrong(why, "add a topology spread constraint", values)

@@ -93,7 +93,8 @@ def _has_seal(server: Container) -> bool:
 
 def _readable(release: Subject) -> Iterator[tuple[Container, Unknown | None]]:
     for server in release.of_kind("vault"):
-        source = server.unseen or "a script, or its image"
+        is_invalid = any(_parsed(one) is None for one in _texts(server))
+        source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
         yield server, HOLDS if _storage(server)[0] else Unknown(f"{server} gets its configuration from {source}")
 
 

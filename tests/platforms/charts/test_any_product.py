@@ -135,6 +135,7 @@ def test_a_service_may_select_the_labels_that_kubernetes_adds(ask, selector: str
         ("3 # Vault", "0", "chart-workloads", "StatefulSet vault has zero replicas"),
         ("2 # ZITADEL", "0", "chart-workloads", "Deployment login has zero replicas"),
         ("{}, topologyKey: db", "{matchLabels: {app: x}}, topologyKey: db", "chart-placement", "StatefulSet db"),
+        ("labelSelector: {}, topologyKey: login", "topologyKey: login", "identity-replicas", "apart"),
         ("labelSelector: {}, topologyKey: db", "topologyKey: db", "chart-placement", "StatefulSet db"),
         (
             SPREAD,
@@ -203,6 +204,11 @@ def test_settings_that_were_not_read_never_give_the_exit_code_0(ask) -> None:
     assert (answer.code, answer.stored["verdict"], answer.broken) == (1, "UNKNOWN", {})
     assert "no obstacle" not in answer.text
     assert "<failure" in (answer.folder / "junit.xml").read_text()
+
+
+def test_a_rule_that_bad_hcl_leaves_unchecked_says_so(ask) -> None:
+    rules = ask("--manifests", "-", given=changed('path = "/data/raft"', 'path = "/data/raft" {')).stored["rules"]
+    assert next(one["why"] for one in rules if one["rule"] == "vault-join").endswith("a file that is no valid HCL")
 
 
 def test_an_unknown_server_is_named_as_not_examined(ask) -> None:
