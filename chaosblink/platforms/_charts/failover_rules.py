@@ -59,8 +59,7 @@ def _is_a_store(one: Object, patterns: list[str]) -> bool:
 )
 def placement(release: Subject) -> Found:
     for pods in _redundant(release):
-        kinds = [components.KNOWN[box.kind] for box in pods.containers if box.kind]
-        if not any(kind.leading or kind.name in _electors() for kind in kinds):
+        if not any(_has_peers(box.kind) for box in pods.containers if box.kind):
             continue
         yield HOLDS
         if text(pods.spec, "nodeName") or _NODE in at(pods.spec, "nodeSelector"):
@@ -81,8 +80,10 @@ def is_spread(pods: Workload) -> bool:
     )
 
 
-def _electors() -> list[str]:
-    return [components.KNOWN[kind].elected_by for kind in components.describable()]
+def _has_peers(kind: str) -> bool:
+    """Return whether the servers of a kind have a leader, or elect one."""
+    electors = [components.KNOWN[one].elected_by for one in components.describable()]
+    return bool(components.KNOWN[kind].leading) or kind in electors
 
 
 @rule(
@@ -141,7 +142,7 @@ def _connections(release: Subject) -> Iterator[tuple[Workload, Container, int]]:
     peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
     for kind in dict.fromkeys(box.kind for box in release.servers):
         elector = components.KNOWN[kind].elected_by
-        for servers in release.sets(kind) if components.KNOWN[kind].leading or kind in _electors() else ():
+        for servers in release.sets(kind) if _has_peers(kind) else ():
             for target in servers:
                 sources = [box.workload for box in (*servers, *electors_of(release, servers, elector))]
                 for source in (one for one in sources if one is not target.workload or one.replicas > 1):

@@ -63,8 +63,7 @@ def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: 
         release = _subject(found, chart.namespace)
         results = [_renders.apply(renderer, {}), *_judged(release, off or {})]
         if with_values:
-            its = values.Values(renderer, release)
-            results += [one.apply(its, _with_addresses(off or {})) for one in every_rule() if one.question == VALUES]
+            results += _about_values(renderer, release, off or {})
     return _with(unread, results, release)
 
 
@@ -88,10 +87,12 @@ def rules_off(file: Path) -> dict[str, str]:
     return off
 
 
-def _with_addresses(off: Mapping[str, str]) -> dict[str, str]:
-    """Turn off both rules about values with the first, so that no further render is needed."""
-    reason = off.get(values.unread.name)
-    return {values.unread_addresses.name: reason, **off} if reason else dict(off)
+def _about_values(renderer: Renderer, release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
+    """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
+    if reason := off.get(values.unread.name):
+        off = {values.unread_addresses.name: reason, **off}
+    subject = None if reason else values.Values(renderer, release)
+    return [one.apply(subject, off) for one in (values.unread, values.unread_addresses)]
 
 
 def _subject(found: list[objects.Object], namespace: str) -> Subject:

@@ -37,32 +37,14 @@ class Values:
 
     def __init__(self, renderer: Renderer, release: Subject) -> None:
         self.release, self._renderer = release, renderer
-
-    @cached_property
-    def _chart(self) -> ChartFiles:
-        return ChartFiles.read(self._renderer.path)
-
-    @cached_property
-    def _given(self) -> dict[str, Any]:
-        return self._renderer.as_helm_reads()
-
-    @cached_property
-    def _inherited(self) -> dict[str, Any]:
-        return self._chart.inherited()
-
-    @cached_property
-    def _own(self) -> dict[str, Any]:
-        return self._chart.data("values.yaml")
-
-    @cached_property
-    def defaults(self) -> dict[Key, Any]:
-        """The keys that the charts declare for themselves, with their defaults."""
+        self._chart, self._given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
+        self._inherited, self._own = self._chart.inherited(), self._chart.data("values.yaml")
+        self._own_places = _places(str(Path(renderer.chart.source, "values.yaml")), self._chart.text("values.yaml"))
+        self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
         own = {key: value for key, value in self._own.items() if self._is_its_own(plain(key))}
-        return dict(flattened(merged(self._inherited, own)))
-
-    @cached_property
-    def _words(self) -> set[str]:
-        return set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
+        self.defaults = dict(flattened(merged(self._inherited, own)))
+        """The keys that the charts declare for themselves, with their defaults."""
+        self.effective = merged(merged(self._inherited, self._own), self._given)
 
     def _is_its_own(self, top: str) -> bool:
         """Return whether a key of values.yaml is a default for the chart's templates, which need not always use it."""
@@ -71,14 +53,6 @@ class Values:
     @cached_property
     def prober(self) -> Prober:
         return Prober(self._renderer, self._given)
-
-    @cached_property
-    def effective(self) -> dict[str, Any]:
-        return merged(merged(self._inherited, self._own), self._given)
-
-    @cached_property
-    def _own_places(self) -> dict[Key, tuple[str, int]]:
-        return _places(str(Path(self._renderer.chart.source, "values.yaml")), self._chart.text("values.yaml"))
 
     @cached_property
     def places(self) -> dict[Key, tuple[str, int]]:
