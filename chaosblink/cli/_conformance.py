@@ -116,7 +116,7 @@ def conformance(
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
     read = [each for source in sources for each in _read(name, source, strict)]
-    clusters = Clusters(read or [_read_files(**of_chart)])
+    clusters = Clusters(read or [replace(_read_files(**of_chart), strict=strict)])
     if len(clusters.every) == 1 and clusters.worst.error:
         if (folder / METRICS).exists():  # a job that has worked before must learn of it
             clusters.write(folder)

@@ -47,11 +47,7 @@ class ChartReading(Readiness):
 
     @property
     def status(self) -> str:
-        return FAIL if self._with(FAIL) else UNKNOWN if any(map(self._fails, self.results)) else NOT_CHECKED
-
-    def _fails(self, result: RuleResult) -> bool:
-        """Return whether a rule is broken or has no answer. The exit code 0 must mean that everything was read."""
-        return result.status in (FAIL, UNKNOWN, NOT_CHECKED)
+        return next((status for status in (FAIL, UNKNOWN) if self._with(status)), NOT_CHECKED)
 
     @property
     def obstacles(self) -> list[RuleResult]:
@@ -66,8 +62,8 @@ class ChartReading(Readiness):
     def answer(self) -> str:
         if broken := {each.question for each in self._with(FAIL)}:
             return " ".join(answer for question, answer in _ANSWERS.items() if question in broken)
-        if self.status == UNKNOWN:
-            return "A part of it could not be read, and may hold an obstacle."
+        if self._with(UNKNOWN) or self._with(NOT_CHECKED):
+            return "A part of it could not be read, and may hold an obstacle. Only a real kill proves a failover."
         where = " in the parts that it examined" if self.unexamined else ""
         if not self.servers:
             return f"Reading found no obstacle to starting{where}, and no server whose failover BlinkChaos knows."

@@ -37,9 +37,9 @@ def _redundant(release: Subject) -> list[Workload]:
 def stores(release: Subject) -> Found:
     for one in (one for one in release.foreign if _is_a_store(one, [*release.words.values(), _OTHER_STORES])):
         yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
-    for pods in (one for one in release.workloads if not any(box.kind for box in one.containers)):
-        if pods.object.kind == "StatefulSet" and pods.replicas:
-            yield Unexamined(f"the failover of {pods}, whose server BlinkChaos does not know")
+    unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
+    if names := [one.object.name for one in unknown if one.object.kind == "StatefulSet"]:
+        yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
 
 
 def _is_a_store(one: Object, patterns: list[str]) -> bool:

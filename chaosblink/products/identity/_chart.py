@@ -23,6 +23,11 @@ def _zitadels(release: Subject) -> list[Container]:
     return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
 
 
+def _is_misplaced(pods: Workload) -> bool:
+    """Return whether its spread constraints select only other pods. Without any, the scheduler spreads them itself."""
+    return bool(pods.spec.get("topologySpreadConstraints")) and not is_spread(pods)
+
+
 def _repairs(pods: Workload) -> dict[str, Values]:
     if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
         return {}
@@ -33,7 +38,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     own = spread | {"labelSelector": at(pods.object.spec, "selector")}
-    apart = {} if is_spread(pods) else {"topologySpreadConstraints": [own]}
+    apart = {"topologySpreadConstraints": [own]} if _is_misplaced(pods) else {}
     two = {"replicaCount": 2} if pods.replicas == 1 else {}
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
@@ -90,6 +95,6 @@ def replicas(release: Subject) -> Found:
         yield HOLDS
         if pods.replicas == 1:
             yield Wrong(f"{box} has one pod", values=values)
-        elif pods.replicas and not is_spread(pods):
+        elif pods.replicas and _is_misplaced(pods):
             why = f"nothing keeps the {pods.replicas} pods of {box} apart"
-            yield Wrong(why, "add a topology spread constraint", values)
+            yield Wrong(why, "let its topology spread constraint select these pods", values)

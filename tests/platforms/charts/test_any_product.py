@@ -193,17 +193,22 @@ def test_a_missing_service_is_not_also_expected(ask) -> None:
 )
 def test_an_unknown_operators_database_is_named_as_not_read(ask, group: str, kind: str, code: int) -> None:
     answer = ask(
-        "--manifests", "-", given=f"{SOUND}---\n{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: x}}}}"
+        "--strict",
+        "--manifests",
+        "-",
+        given=f"{SOUND}---\n{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: x}}}}",
     )
     assert answer.code == code
     assert (f"the {kind} x was not read" in answer.text) == ("no obstacle" not in answer.text) == bool(code)
 
 
-def test_settings_that_were_not_read_never_give_the_exit_code_0(ask) -> None:
-    answer = ask("--manifests", "-", given=changed("metadata: {name: settings}", "metadata: {name: unrelated}"))
-    assert (answer.code, answer.stored["verdict"], answer.broken) == (1, "UNKNOWN", {})
+@pytest.mark.parametrize(("options", "code"), [((), 0), (("--strict",), 1)])
+def test_settings_from_outside_are_named_and_fail_only_a_strict_reading(ask, options: tuple[str], code: int) -> None:
+    given = changed("metadata: {name: settings}", "metadata: {name: unrelated}")
+    answer = ask(*options, "--manifests", "-", given=given)
+    assert (answer.code, answer.stored["verdict"], answer.broken) == (code, "INCONCLUSIVE", {})
     assert "no obstacle" not in answer.text
-    assert "<failure" in (answer.folder / "junit.xml").read_text()
+    assert ("<failure" in (answer.folder / "junit.xml").read_text()) == bool(code)
 
 
 def test_a_rule_that_bad_hcl_leaves_unchecked_says_so(ask) -> None:
@@ -221,3 +226,8 @@ def test_an_unknown_server_is_named_as_not_examined(ask) -> None:
 def test_a_placeholder_is_not_taken_for_one_replica(ask) -> None:
     answer = ask("--manifests", "-", given=changed("3 # Vault", '"${N}"'))
     assert (answer.code, answer.text.partition(";")[0]) == (2, "`replicas` of StatefulSet vault is no whole number")
+
+
+def test_identity_may_leave_its_placement_to_the_scheduler(ask) -> None:
+    given = changed("login\n      topologySpreadConstraints", "login\n      x")
+    assert ask("--manifests", "-", given=given).broken == {}

@@ -58,11 +58,6 @@ MISTAKES: list[tuple[str, str, Changes]] = [
         beside("args: [start]", "volumeMounts: [{name: a, mountPath: /vault/secrets}]")
         | {"serviceAccountName: login": "volumes: [{name: a, emptyDir: {}}]"},
     ),
-    (
-        "identity-replicas",
-        "2 pods of Deployment login apart",
-        {"login\n      topologySpreadConstraints": "login\n      x"},
-    ),
     ("postgresql-candidate", "`sleep`", beside("ports: [{containerPort: 5432}]", "command: [sleep, infinity]")),
     ("postgresql-candidate", "apart", added(CNPG % f"{WAITS}, affinity: {{enablePodAntiAffinity: false}}")),
     (
