@@ -61,7 +61,7 @@ CASES = [
     ("cnpg", "", "postgresql-synchronous"),
     ("cnpg", "cluster.postgresql.synchronous.number=2", "postgresql-spare-standby"),
     ("zitadel", "replicaCount=1", "identity-replicas"),
-    ("zitadel", "topologySpreadConstraints=[{topologyKey: zone}]", "identity-replicas"),
+    ("zitadel", 'topologySpreadConstraints=[{"topologyKey":"zone"}]', "identity-replicas"),
     ("zitadel", "", "chart-budgets"),
     ("zitadel", "", "chart-hooks"),
 ]
