@@ -3,6 +3,7 @@
 import ast
 import gc
 import os
+import shutil
 import socketserver
 import sys
 import tarfile
@@ -25,6 +26,15 @@ gc.set_threshold(50_000)  # a recorded round is tens of thousands of objects wit
 
 def pytest_collection_finish():
     gc.freeze()  # modules and collected tests stay to the end, so the collector need not visit them again
+
+
+@pytest.fixture(scope="session")
+def has_helm():
+    """Skip the test instead of fetching Helm; `make helm` does that."""
+    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    cache = Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink/kind")
+    if not (shutil.which("helm") or shutil.which(cache / "bin/helm")):
+        pytest.skip("Helm is not installed: run `make helm`")
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 clear_errors = clear_errors_of("chaosblink", "nothing was changed")
+_IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
 _LISTED, _LONGEST = 3, 400
 """Without `--verbose`: the most lines of a list, and the most characters of a line that sums something up."""
 
@@ -131,6 +133,11 @@ def sign(
     metavar="N",
     help="Require at least N requests a second in each expected experiment, or else in all.",
 )
+@click.option("--chart", metavar="CHART", help="Require that the run tested this Helm chart, with the values of -f.")
+@click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="The chart's values (repeatable).")
+@click.option(
+    "--image", "images", multiple=True, metavar="NAME@DIGEST", help="Require that this image ran (repeatable)."
+)
 @verbose_option
 @clear_errors
 def verify(
@@ -141,6 +148,9 @@ def verify(
     expect: tuple[str, ...] = (),
     rounds: int | None = None,
     load: int | None = None,
+    chart: str | None = None,
+    files: tuple[str, ...] = (),
+    images: tuple[str, ...] = (),
 ) -> None:
     """Check the signature of a run or a night, and list every file that was changed, added or removed since.
 
@@ -151,8 +161,12 @@ def verify(
     from chaosblink.signoff import signature
     from chaosblink.signoff.files import HARMLESS
 
-    if not all(each.strip() for each in (subject, *expect) if each is not None):
-        raise PlatformError("--subject or --expect is empty: give it a value, or leave it out")
+    if not all(each.strip() for each in (subject, chart, *expect) if each is not None):
+        raise PlatformError("--subject, --chart or --expect is empty: give it a value, or leave it out")
+    if files and not chart:
+        raise PlatformError("-f gives the values of a chart: name that with --chart")
+    if bad := [each for each in images if not _IMAGE.fullmatch(each)]:
+        raise PlatformError(f"--image {bad[0]!a} has no digest: write NAME@sha256:..., or only sha256:...")
     statement, retired = _verified(run, signers)
     decision, differences = statement.decision, signature.differences(run, statement)
     absent = set() if complete else signature.beyond_baseline(statement, differences)
@@ -166,8 +180,11 @@ def verify(
         "EXPIRED: a waiver has ended": any(waiver.expired for waiver in decision.waivers),
     }
     found = [text for text, applies in objections.items() if applies]
-    found += _unmet(scope or signature.Scope([], {}, {}), subject, expect, rounds)
-    found += _too_light(scope or signature.Scope([], {}, {}), expect, load) if load else ()
+    signed = scope or signature.Scope([], {}, {})
+    found += _unmet(signed, subject, expect, rounds)
+    found += _too_light(signed, expect, load) if load else ()
+    found += _other_chart(signed, chart, files) if chart else ()
+    found += [f"OTHER IMAGES: {each} did not run" for each in images if not _ran(signed, each)]
     unchanged = "BASELINE ONLY: decision and figures are as signed" if absent else "UNCHANGED since it was signed"
     _print(*_few(found or [unchanged], "objections"), *_differences(differences, len(absent)))
     _print(f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}")
@@ -269,6 +286,23 @@ def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[
             yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
 
 
+def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[str]:
+    """Return a line for each difference between the chart at hand and the one that was tested."""
+    from chaosblink.platforms._charts import identity
+    from chaosblink.platforms._charts.helm import Chart
+
+    if not scope.chart:
+        return ["OTHER CHART: the signature names none; `run --chart` records it"]
+    names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
+    chart = Chart(source, files, release=names["release"], namespace=names["namespace"])
+    return identity.differences(identity.identify(chart), scope.chart, scope.images)
+
+
+def _ran(scope: Scope, image: str) -> bool:
+    """Return whether an image with this digest ran. Its name does not matter, because registries mirror images."""
+    return any(image.rpartition("@")[2] in digests for digests in scope.images.values())
+
+
 def _waivers(decision: Decision) -> Iterator[str]:
     for waiver in decision.waivers:
         ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
@@ -287,6 +321,7 @@ def _scope(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
     without = {"not run": scope.not_run, "not timed": scope.not_timed}
     if is_verbose():
         yield from (tested, *([f"  with: BlinkChaos {scope.tool}"] if scope.tool else []), rests_on)
+        yield from (f"  image: {name} ({', '.join(digests)})" for name, digests in scope.images.items())
         for name, count in scope.rounds.items():
             rounds = "1 round" if count == 1 else f"{count} rounds"
             yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"

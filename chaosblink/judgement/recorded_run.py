@@ -16,6 +16,8 @@ from chaosblink.judgement.checkers.rounds import Round
 RUN, PLAN = "run.json", "plan.json"
 SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
+CHART, IMAGES = "chart", "images"
+"""The keys of run.json with the user's chart that the run installed, and with the digests of each image that ran."""
 WORDS = "words"
 """The key of run.json with the report's wording for the `platform`, `load`, `stand_ins` and what was `tested`."""
 

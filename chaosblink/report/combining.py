@@ -25,7 +25,7 @@ from chaosblink.report.known import Known
 from chaosblink.report.verdict_view import ORDER, word_of
 from chaosblink.signoff.snapshot import GENERATED_VALUES, NO_VERSION, started
 
-ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
+ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
 GENERATED = tuple(f"values.{name}" for name in GENERATED_VALUES)
 OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)

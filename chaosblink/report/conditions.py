@@ -22,7 +22,12 @@ _TITLES = {
     "values": "Values the platform was brought up with",
 }
 """Titles of the tables by their keys in run.json."""
-_IF_RECORDED = {"settings": "Settings, read from the servers", "rates": "Rates"}
+_IF_RECORDED = {
+    "settings": "Settings, read from the servers",
+    "rates": "Rates",
+    "chart": "Chart",
+    "images": "Images that ran",
+}
 LEFT_BEHIND = "left_behind.json"
 
 

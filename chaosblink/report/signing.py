@@ -15,9 +15,9 @@ from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement._releases import rate_in
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.judgement.recorded_run import check_folder, read_object, read_run
+from chaosblink.judgement.recorded_run import CHART, IMAGES, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report.conditions import _tested
+from chaosblink.report.conditions import _tested, pairs
 from chaosblink.report.outcome import JUDGED, Outcome, decide
 from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
@@ -141,7 +141,17 @@ def completed(scope: Scope, folder: Path) -> Scope:
         rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
     tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
     subject, tested = str(run.facts.get("subject") or ""), list(filter(None, [_tested(run.facts)]))
-    return replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=tested)
+    scope = replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=tested)
+    return replace(scope, chart=dict(pairs(run.facts.get(CHART))), images=_images(run))
+
+
+def _images(run: Run) -> dict[str, list[str]]:
+    """Return the digests of each image that ran, in any shard."""
+    found: dict[str, set[str]] = {}
+    for facts in run.facts_with_shards:
+        for name, ran in facts.get(IMAGES, {}).items():
+            found.setdefault(name, set()).update(ran)
+    return {name: sorted(ran) for name, ran in found.items()}
 
 
 def _install(draft: Path, run: Path, files: list[str]) -> None:

@@ -64,6 +64,10 @@ class Scope:
     """The requests a second in each experiment's lightest round."""
     tested: list[str] = field(default_factory=list)
     """What the verdict is about, if a reader could take it for something else, such as a stand-in."""
+    chart: dict[str, str] = field(default_factory=dict)
+    """The name, version and digests of the user's chart, if the run installed one."""
+    images: dict[str, list[str]] = field(default_factory=dict)
+    """The digests of each of its images that ran."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -173,6 +173,13 @@ class Renderer:
             raise self._failure(done.stderr)
         return done.stdout
 
+    def archive(self) -> bytes:
+        """Return the chart as Helm packages it: without ignored files, and with its sub-charts unpacked."""
+        if self.path.is_file():
+            return self.path.read_bytes()
+        self._must("try `helm package`", "package", f"--destination={self._folder / 'packed'}", self.path)
+        return next((self._folder / "packed").glob("*.tgz")).read_bytes()
+
     def skip_schema(self) -> None:
         """Stop checking the values against the chart's schema, which Helm can since 3.16."""
         if not self._options and "--skip-schema-validation" in self._run("template", "--help").stdout:

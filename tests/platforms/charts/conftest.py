@@ -1,8 +1,6 @@
 """Real Helm, and the command as a user calls it."""
 
 import json
-import os
-import shutil
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,15 +11,6 @@ from click.testing import CliRunner
 
 from chaosblink.cli._conformance import conformance
 from chaosblink.instances import PlatformError
-
-
-@pytest.fixture
-def has_helm() -> None:
-    """Skip the test instead of fetching Helm; `make helm` does that."""
-    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    cache = Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink/kind")
-    if not (shutil.which("helm") or shutil.which(cache / "bin/helm")):
-        pytest.skip("Helm is not installed: run `make helm`")
 
 
 @dataclass

@@ -1,0 +1,117 @@
+"""Identifies a chart with its values, records that in a run, and compares it with what a signature names."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from chaosblink import text_files
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.recorded_run import CHART, IMAGES, RUN, WORDS
+from chaosblink.platforms._charts import objects
+from chaosblink.platforms._charts.chart_files import ChartFiles
+from chaosblink.platforms._charts.helm import Chart, Renderer, RenderError
+from chaosblink.platforms._charts.objects import each, text
+from chaosblink.platforms._charts.release import Release
+
+_LEFT_OUT = re.compile(r"Chart\.(yaml|lock)|(\.git|charts|reports)/.*")
+"""Files whose bytes are not in a chart's digest. Packaging rewrites Chart.yaml, and sub-charts have their own."""
+_DIGEST = re.compile("sha256:[0-9a-f]{64}")
+_SHOWN = len("sha256:") + 12
+
+
+@dataclass(frozen=True)
+class ChartIdentity:
+    """A chart and its values, as they are installed."""
+
+    name: str
+    version: str
+    files: str
+    """The digest of the chart's files, including those of its sub-charts."""
+    values: str
+    """The digest of the user's values. Comments, the order of keys and their division into files do not count."""
+    release: str
+    namespace: str
+    images: tuple[str, ...]
+    """The images of its servers, as the manifests name them."""
+
+
+class RanImage(NamedTuple):
+    """An image as a pod names it, and its digest as the node reports it."""
+
+    name: str
+    digest: str
+
+
+def identify(chart: Chart) -> ChartIdentity:
+    """Render a chart and return its identity. A folder has the same one as its packaged archive."""
+    with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
+        renderer = Renderer(chart, Path(folder))
+        try:
+            release = Release(objects.parse(renderer.render(), "the chart's render"), chart.namespace)
+        except RenderError as error:
+            raise PlatformError(f"the chart does not render: {error}; check its values") from None
+        files, values = ChartFiles.whole(renderer.archive()), _digest(renderer.as_helm_reads())
+    servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
+    images = sorted({text(box.spec, "image") for box in servers if not box.workload.operated})
+    name, version = (text(files.data("Chart.yaml"), key) for key in ("name", "version"))
+    return ChartIdentity(name, version, _digest_of(files), values, chart.release, chart.namespace, tuple(images))
+
+
+def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
+    """Return the images of the containers that have started."""
+    found = set()
+    for pod in pods:
+        for containers, statuses in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
+            ids = {text(one, "name"): text(one, "imageID") for one in each(pod, "status", statuses)}
+            for container in each(pod, "spec", containers):
+                if digest := _DIGEST.search(ids.get(text(container, "name"), "")):
+                    found.add(RanImage(text(container, "image"), digest[0]))
+    return sorted(found)
+
+
+def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]) -> None:
+    """Write the chart and its images into run.json. The report shows them once it is published again."""
+    facts = text_files.read_json(run_folder / RUN)
+    facts[CHART] = {key: value for key, value in vars(identity).items() if key != "images"}
+    facts[IMAGES] = {}
+    for image in sorted(set(images)):
+        facts[IMAGES].setdefault(image.name, []).append(image.digest)
+    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, text(facts, "versions", "identity"))}
+    text_files.write_text(run_folder / RUN, json.dumps(facts, indent=1) + "\n")
+
+
+def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterable[str]) -> Iterator[str]:
+    """Yield a line for each way in which a signature's chart and images are not those at hand."""
+    signed, wanted = f"{chart.get('name')} {chart.get('version')}", f"{at_hand.name} {at_hand.version}"
+    if signed != wanted:
+        yield f"OTHER CHART: {wanted} is required, but the signature names {signed}"
+    elif chart.get("files") != at_hand.files:
+        yield f"OTHER CHART: the files of {wanted} or of a sub-chart differ from those that were tested"
+    if chart.get("values") != at_hand.values:
+        yield "OTHER VALUES: they differ from those that were tested; give every file with -f, in the same order"
+    if absent := sorted({*at_hand.images} - {*images}):
+        yield f"OTHER IMAGES: the chart has {', '.join(absent)}, which did not run"
+
+
+def _tested(identity: ChartIdentity, identity_server: str) -> str:
+    chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
+    return f"{chart} Identity server: a stand-in, not ZITADEL." if "stand-in" in identity_server else chart
+
+
+def _digest_of(chart: ChartFiles) -> str:
+    own = {
+        name: hashlib.sha256(data).hexdigest() for name, data in chart.files.items() if not _LEFT_OUT.fullmatch(name)
+    }
+    return _digest([chart.data("Chart.yaml"), own, {key: _digest_of(one) for key, one in chart.children().items()}])
+
+
+def _digest(data: Any) -> str:
+    with_text_keys = json.loads(json.dumps(data, default=str))
+    return f"sha256:{hashlib.sha256(json.dumps(with_text_keys, sort_keys=True).encode()).hexdigest()}"

@@ -1,0 +1,128 @@
+"""A signature names the chart that was tested, and `verify` compares that with the chart at hand."""
+
+import json
+import shutil
+import subprocess
+
+import pytest
+from click.testing import CliRunner
+
+from chaosblink.cli import main
+from chaosblink.platforms._charts import helm, identity
+from chaosblink.report.publish import publish
+from tests.support.rendered_page import read
+from tests.support.synthetic_run import build
+
+pytestmark = pytest.mark.usefixtures("has_helm")
+
+DIGEST = "sha256:" + "ab" * 32
+PODS = """kind: Deployment
+apiVersion: apps/v1
+metadata: {name: NAME}
+spec: {template: {spec: {containers: [{name: main, image: "{{ .Values.image }}"}]}}}
+"""
+FILES = {
+    "shop/Chart.yaml": "apiVersion: v2\nname: shop\nversion: 1.2.0\n",
+    "shop/values.yaml": "image: web:1\n",
+    "shop/.helmignore": "*.md\n",
+    "shop/templates/web.yaml": PODS.replace("NAME", "web"),
+    "shop/charts/cache/Chart.yaml": "apiVersion: v2\nname: cache\nversion: 0.1.0\n",
+    "shop/charts/cache/values.yaml": "image: cache:1\n",
+    "shop/charts/cache/start.sh": "serve\n",
+    "shop/charts/cache/templates/cache.yaml": PODS.replace("NAME", "cache") + '# {{ .Files.Get "start.sh" | trim }}\n',
+    "values.yaml": "password: s3cret-of-the-shop\nsize: 3\n",
+}
+
+
+def call(code, *arguments):
+    done = CliRunner().invoke(main, [*map(str, arguments)])
+    assert done.exit_code == code, done.output
+    return " ".join(done.output.split())
+
+
+def write(folder, files):
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(content)
+
+
+def pod(image, image_id):
+    status = {"containerStatuses": [{"name": "main", "imageID": image_id}]}
+    return {"spec": {"containers": [{"name": "main", "image": image}]}, "status": status}
+
+
+def signed(folder, pods):
+    write(folder, FILES)
+    run = build(folder / "run", ["vault-leader-kill"], 1)
+    chart = helm.Chart(str(folder / "shop"), (str(folder / "values.yaml"),), release="shop")
+    identity.record(run, identity.identify(chart), identity.images_of(pods))
+    publish(run)
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", folder / "key"], check=True)
+    call(0, "sign", run, "--key", folder / "key")
+    return run
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory):
+    return signed(tmp_path_factory.mktemp("signed"), [pod("web:1", f"web@{DIGEST}"), pod("cache:1", DIGEST[:-1] + "0")])
+
+
+@pytest.fixture
+def at_hand(tmp_path, monkeypatch):
+    write(tmp_path, FILES)
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def test_the_report_and_the_signature_name_the_chart_but_no_value(run):
+    page = read(run / "index.html").text
+    assert all(each in page for each in ("Chart: shop 1.2.0, with the values sha256:", "web:1", DIGEST))
+    assert f"image: web:1 ({DIGEST})" in call(0, "verify", run, "--verbose")
+    assert not [file for file in run.iterdir() if file.is_file() and b"s3cret" in file.read_bytes()]
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        ({"shop/README.md": "Our shop.\n", "values.yaml": "# why\nsize: 3\npassword: s3cret-of-the-shop\n"}, ""),
+        ({"shop/Chart.yaml": FILES["shop/Chart.yaml"].replace("1.2", "1.3")}, "shop 1.3.0 is required"),
+        ({"shop/templates/more.yaml": "# nothing yet\n"}, "OTHER CHART"),
+        ({"shop/crds/kind.yaml": "kind: CustomResourceDefinition\n"}, "OTHER CHART"),
+        ({"shop/charts/cache/start.sh": "serve --fast\n"}, "OTHER CHART"),
+        ({"shop/charts/cache/values.yaml": "image: cache:2\n"}, "cache:2, which did not run"),
+        ({"values.yaml": FILES["values.yaml"].replace(": 3", ': "3"')}, "OTHER VALUES"),
+        ({"values.yaml": FILES["values.yaml"] + "cache: {extra: null}\n"}, "OTHER VALUES"),
+    ],
+)
+def test_verify_objects_to_any_change_that_can_reach_the_cluster(run, at_hand, change, said):
+    write(at_hand, change)
+    assert said in call(int(bool(said)), "verify", run, "--chart", "shop", "-f", "values.yaml")
+
+
+@pytest.mark.usefixtures("at_hand")
+def test_a_packaged_chart_matches_its_folder(run):
+    subprocess.run([helm.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    shutil.rmtree("shop/charts/cache")
+    subprocess.run([helm.program(), "package", "shop"], check=True)
+    for chart in ("shop", "shop-1.2.0.tgz"):
+        call(0, "verify", run, "--chart", chart, "-f", "values.yaml")
+    assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
+
+
+def test_an_image_is_required_by_its_digest(run):
+    call(0, "verify", run, "--image", f"mirror/web@{DIGEST}")
+    assert "did not run" in call(1, "verify", run, "--image", f"web:1@{DIGEST[:-1]}1")
+    assert "has no digest" in call(2, "verify", run, "--image", "web:1")
+
+
+def test_a_container_that_never_started_has_not_run(at_hand):
+    run = signed(at_hand, [pod("web:1", DIGEST), pod("cache:1", "")])
+    assert json.loads((run / "run.json").read_text())["images"] == {"web:1": [DIGEST]}
+    assert "cache:1, which did not run" in call(1, "verify", run, "--chart", "shop", "-f", "values.yaml")
+
+
+def test_a_run_without_a_chart_matches_none(run, at_hand):
+    plain = build(at_hand / "plain", ["vault-leader-kill"], 1)
+    call(0, "sign", plain, "--key", run.parent / "key")
+    assert "the signature names none" in call(1, "verify", plain, "--chart", "shop")
+    assert "--chart" in call(2, "verify", plain, "-f", "values.yaml")
