@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 REINSTALL = "this installation has lost its entry points: install it again, in a checkout with `pip install -e .`"
 
 
