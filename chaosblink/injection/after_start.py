@@ -5,26 +5,35 @@ A failure here is told to the user and decides nothing. The round goes on, and s
 
 from __future__ import annotations
 
+import datetime
 import logging
 import os
 import re
 import shlex
 import subprocess
 import tempfile
+import threading
+import time
+import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
 
 from chaosblink import environment
 from chaosblink.faults.effect import Victim
-from chaosblink.injection.journal import ROUND, TO_USER, mark
+from chaosblink.history import Event, write_lines
+from chaosblink.injection.journal import ROUND, TO_USER, Entry, mark
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms import Target
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, last_words
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
-from chaosblink.platforms.place_keys import AFTER_START
+from chaosblink.platforms.place_keys import _AFTER_START_INPUT, AFTER_START
 from chaosblink.platforms.redaction import LEFT_OUT, SHORTEST, without_secrets
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import Timeout, repeated, until
 
 WITHIN_S = 45.0
 """Seconds for which the command is repeated until it succeeds, because the server may not listen yet."""
@@ -50,6 +59,80 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
         done.touch()
 
 
+@contextmanager
+def _attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
+    """Help each server whose container starts during a round. A kubelet or a controller decides when that is."""
+    if not (kinds := _kinds_in_pods(target)):
+        yield
+        return
+    seen = {target.lifetime(each) for kind in kinds for each in target.instances(kind)}
+
+    def help_one(instance: Instance) -> None:
+        if text := _help_pod(target, instance):
+            write_lines(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
+
+    def look() -> None:
+        for instance in (each for kind in kinds for each in target.instances(kind)):
+            if (life := target.lifetime(instance)) and life not in seen:
+                seen.add(life)
+                threading.Thread(target=help_one, args=[instance], daemon=True).start()
+
+    with repeated(look, 0.5, PlatformError):
+        yield
+
+
+def _after_undo(target: object, entry: Entry) -> None:
+    """Help the pods that a fault has restarted, if no round attends to them, as in a rollback."""
+    if ROUND in os.environ or not isinstance(target, FileTarget) or not (kinds := _kinds_in_pods(target)):
+        return
+    hit = {victim.instance for victim in entry.victims}
+    began = datetime.datetime.fromisoformat(entry.wall).timestamp() if entry.wall else 0
+    with suppress(PlatformError, Timeout):
+        for instance in (each for kind in kinds for each in target.instances(kind) if each.name in hit):
+            life = until(partial(target.lifetime, instance), WITHIN_S, f"{instance.name} runs", every=0.5)
+            if life and life.started >= began and (text := _help_pod(target, instance)):
+                _tell(text)
+
+
+def _kinds_in_pods(target: FileTarget) -> list[str]:
+    return [kind for kind, part in target.parts.items() if AFTER_START in part.written and part.namespace]
+
+
+def _help_pod(target: Any, instance: Instance) -> str:
+    """Run the command in a server's container, once in each of its lives; return a line for the user, or nothing."""
+    done = target.state / "faults" / f"helped-{zlib.crc32(repr(target.lifetime(instance)).encode()):08x}"
+    done.parent.mkdir(exist_ok=True)
+    try:
+        done.touch(exist_ok=False)
+    except FileExistsError:
+        return ""
+    part, service = target.parts[instance.component], target.services().get(instance.component)
+    words, typed = _words(part.written[AFTER_START], instance.name, instance), b""
+    if service and _AFTER_START_INPUT in service.files:
+        typed = f"{service.value(_AFTER_START_INPUT)}\n".encode()
+        words = ["sh", "-c", f'head -c {len(typed)} | "$@"', "sh", *words]  # the API cannot close a command's input
+    why = ""
+
+    def succeeds() -> bool:
+        nonlocal why
+        try:
+            target.output_of(instance, words, typed, WITHIN_S)
+        except PlatformError as error:
+            why = str(error)
+            return False
+        return True
+
+    with suppress(Timeout):
+        until(succeeds, WITHIN_S, f"{AFTER_START} succeeds", every=0.5)
+        return f"the suite has helped {instance.name} with {AFTER_START}"
+    return f"{AFTER_START} of {instance.name} has failed: {discreet(why, target)}"
+
+
+def _words(command: str, name: str, instance: Instance) -> list[str]:
+    address = authority(instance.address, instance.port)
+    return [each.replace("{name}", name).replace("{address}", address) for each in shlex.split(command)]
+
+
 def last_words_of_the_dead(target: Target, kind: str) -> Iterator[str]:
     """Yield the end of the log of each server of this kind that does not run."""
     if not isinstance(target, HostsTarget):
@@ -62,11 +145,7 @@ def last_words_of_the_dead(target: Target, kind: str) -> Iterator[str]:
 
 def _run(server: HostedServer, instance: Instance) -> str:
     """Run the command on this machine with the user's environment; return why it has failed, or nothing."""
-    name, address = server.name.rpartition("@")[2], authority(instance.address, instance.port)
-    words = [
-        each.replace("{name}", name).replace("{address}", address) for each in shlex.split(server.entry[AFTER_START])
-    ]
-    why = ""
+    words, why = _words(server.entry[AFTER_START], server.name.rpartition("@")[2], instance), ""
 
     def ended() -> bool:
         nonlocal why
@@ -104,20 +183,20 @@ def _last_words(server: HostedServer, target: HostsTarget) -> str:
     return ""
 
 
-def discreet(output: str, target: HostsTarget) -> str:
+def discreet(output: str, target: FileTarget) -> str:
     """Return the end of a program's output without the accounts' secrets, and without anything that may be a key."""
     for secret in sorted(_secrets(target), key=len, reverse=True):
         output = output.replace(secret, LEFT_OUT) if len(secret) >= SHORTEST else output
     return last_words(KEY.sub(LEFT_OUT, without_secrets(output)))
 
 
-def _secrets(target: HostsTarget) -> Iterable[str]:
+def _secrets(target: FileTarget) -> Iterable[str]:
     found = [
         word for name, value in environment.of_caller().items() if KEY_VARIABLE.search(name) for word in value.split()
     ]
     with suppress(PlatformError, OSError):  # the accounts may be in the container that is down
         found += [service.value(name) for service in target.services().values() for name in service.files]
-    return found
+    return [*found, *(line for secret in found for line in secret.splitlines())]
 
 
 def _tell(text: str) -> None:

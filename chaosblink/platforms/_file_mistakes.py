@@ -17,6 +17,7 @@ from chaosblink.platforms._file_parts import Part, Parts, own_ports
 from chaosblink.platforms._file_schema import ACCOUNT, LOCUSTFILE, NOT_SERVERS, PATHS
 from chaosblink.platforms.method_settings import Description
 from chaosblink.platforms.place_keys import (
+    _AFTER_START_INPUT,
     AFTER_START,
     CLUSTER,
     CONTAINERS,
@@ -85,6 +86,8 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
             yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
         if not all(secret for secret, _ in part.sources.values()):
             yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
+        if _AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
+            yield f"{kind}.keys.{_AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
         for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
             try:
                 shlex.split(part.written.get(key, ""))

@@ -12,7 +12,7 @@ from chaosblink.components.other_servers import is_other
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, Service, Services, entrances
 from chaosblink.platforms import server_keys
 from chaosblink.platforms._file_schema import LOCUSTFILE, NOT_SERVERS, PATHS
-from chaosblink.platforms.place_keys import AFTER_START, CLUSTER, place_of
+from chaosblink.platforms.place_keys import AFTER_START, CLUSTER, _files_in_pod, place_of
 from chaosblink.state import write_private
 
 
@@ -88,8 +88,9 @@ class Part:
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
-        """The Secret and key of each value in `keys`."""
-        split = {name: source.rpartition("/") for name, source in self.keys.items()}
+        """The Secret and key of each value in `keys` that is no file."""
+        files = _files_in_pod(self.written)
+        split = {name: source.rpartition("/") for name, source in self.keys.items() if name not in files}
         return {name: (secret or self.secret, key) for name, (secret, _, key) in split.items()}
 
     @property

@@ -10,6 +10,7 @@ from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
 from chaosblink.platforms import path_keys, server_keys
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
 from chaosblink.platforms.place_keys import (
+    _AFTER_START_INPUT,
     CLUSTER,
     COMMAND,
     CONTAINERS,
@@ -18,6 +19,7 @@ from chaosblink.platforms.place_keys import (
     PLACES,
     SOURCE,
     UNLISTED,
+    _files_in_pod,
     mapping,
     place_of,
     text,
@@ -50,8 +52,9 @@ PATH = path_keys.schema(KEYS)
 PATH_KEYS: dict[str, Schema] = PATH["properties"]
 
 
-def _entry(name: str, place: str = CLUSTER, only_read: bool = False) -> Schema:
-    """Return the schema of a kind's entry in a place."""
+def _entry(name: str, written: dict[str, Any], only_read: bool) -> Schema:
+    """Return the schema of a kind's entry in the place that it names."""
+    place = place_of(written)
     entry, own = components.entry_of(name), PLACES[place].keys
     takes = {
         "service": entry.has_service or entry.may_have_service,
@@ -73,11 +76,14 @@ def _entry(name: str, place: str = CLUSTER, only_read: bool = False) -> Schema:
         properties["port"] = KEYS["port"] | each | {"description": "a port's number, or one for each server"}
     secrets = (*entry.account, *entry.optional_account)
     if place == CLUSTER:
-        key = text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
+        key = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")
+        secrets += () if entry.account_of else (_AFTER_START_INPUT,)
         properties["keys"] = mapping(dict.fromkeys(secrets, key), "a mapping, as in {password: redis-password}")
     else:
         properties[ACCOUNT] = mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")
     required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
+    if _files_in_pod(written):
+        required = [key for key in required if key != "secret"]
     if only_read and place != CLUSTER and "host" not in entry.settings:  # or else it names the servers' certificates
         required = [key for key in required if key != "service"]
     return mapping(properties, required=required)
@@ -118,7 +124,6 @@ BESIDES_SERVERS: dict[str, Schema] = {
 def schema(content: dict[str, Any], only_read: bool = False) -> Schema:
     """Return the schema of a file with these entries. A store that it does not describe is not loaded."""
     entries = {
-        name: _entry(name, place_of(content[name]), only_read) if name in content else {}
-        for name in components.describable()
+        name: _entry(name, content[name], only_read) if name in content else {} for name in components.describable()
     }
     return {"additionalProperties": False, "properties": entries | BESIDES_SERVERS | server_keys.schemas(content)}

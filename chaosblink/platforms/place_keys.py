@@ -14,6 +14,8 @@ FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
 """The fault of a managed service and the key of its command, and the key of the time in which it must show."""
 AFTER_START = "after_start"
 """The key of the command that helps a server after the suite has started it again."""
+_AFTER_START_INPUT = "after_start_input"
+"""In a cluster, the secret that this command reads from its standard input."""
 LOG = "log"
 """The key that names the file with a server's log, or turns the collection of logs off."""
 UNLISTED = "unlisted"
@@ -121,11 +123,18 @@ PLACES = {
                 label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
             ),
             "service": text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+            AFTER_START: COMMAND,
             LOG: {"type": "boolean", "description": "true or false"},
         },
     ),
 }
 """Each place outside a cluster is named by the key that lists its servers, or its endpoint."""
+
+
+def _files_in_pod(entry: dict[str, Any]) -> dict[str, str]:
+    """Return the values of an entry's `keys` that name a file in the servers' container, and not a Secret's key."""
+    keys = entry.get("keys") if isinstance(entry.get("keys"), dict) else None
+    return {name: source for name, source in (keys or {}).items() if str(source).startswith("/")}
 
 
 def place_of(entry: dict[str, Any]) -> str:

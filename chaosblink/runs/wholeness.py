@@ -37,7 +37,8 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
         return
     for kind in () if weakened else target.parts:
         _until_whole(target, kind, progress)
-    with repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError):
+    telling = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
+    with telling, after_start._attending_pods(target, folder / "timeline.jsonl"):
         yield
 
 

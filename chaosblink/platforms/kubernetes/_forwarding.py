@@ -36,8 +36,9 @@ class Tunnel:
     Port forwarding reaches only the pod's loopback. If the server does not listen there, bash in its container relays.
     """
 
-    def __init__(self, api: Api, member: Member, port: int) -> None:
-        self._api, self._headers = api, api.credentials() | PROTOCOL
+    def __init__(self, api: Api, member: Member, port: int, idle_s: float = 0) -> None:
+        """`idle_s` replaces IDLE_S, for requests that take longer."""
+        self._api, self._headers, self._idle_s = api, api.credentials() | PROTOCOL, idle_s or IDLE_S
         self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
         command = ["bash", "-c", ON_CALL, member.instance.address, port]
         self._ways: dict[str, dict[str, Any]] = {
@@ -128,7 +129,7 @@ class Tunnel:
                 stream.send_binary(b"\0" + sent)
             while True:
                 buffered = getattr(stream.sock, "pending", int)()  # TLS may have read ahead
-                ready = [stream.sock] if buffered else [key.fileobj for key, _ in selector.select(IDLE_S)]
+                ready = [stream.sock] if buffered else [key.fileobj for key, _ in selector.select(self._idle_s)]
                 if stream.sock not in ready:
                     if not ready or not (data := client.recv(2**16)):
                         return True

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -22,9 +22,12 @@ from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
+from chaosblink.platforms.kubernetes.execution import output_of
+from chaosblink.platforms.kubernetes.label_selectors import selects
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.platforms.kubernetes.names import GRANTED
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
+from chaosblink.platforms.place_keys import _files_in_pod
 from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
 
@@ -85,17 +88,16 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 
 
 def credentials(api: Api, part: Part) -> dict[str, str]:
-    """Return the values of a part's account, from the file and its Secrets; PlatformError if one is missing."""
-    read = {name: _secret(api, part, name) for name in part.secrets}
-    named = {}
-    for name, (secret, key) in part.sources.items():
-        if key not in read[secret]:
-            keys = ", ".join(read[secret]) or "none"
-            raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
-        named[name] = read[secret][key]
-    held = part.entry.values(part.written, read.get(part.secret, {}), named)
-    needed = part.entry.needed(held) if part.secret else ()
+    """Return the values of a part's account, from the file, its Secrets and its pods; PlatformError if any lacks."""
+    read = {name: held for name in part.secrets if (held := _secret(api, part, name)) is not None}
+    refuse(_lacking(api, part, read))
+    named = {name: read[secret][key] for name, (secret, key) in part.sources.items()}
+    files = {name: _in_pod(api, part, name, path) for name, path in _files_in_pod(part.written).items()}
+    held = part.entry.values(part.written, read.get(part.secret, {}), named | files)
+    needed = part.entry.needed(held) if part.secret or files else ()
     if lacking := [name for name in needed if name not in held]:
+        if not part.secret:
+            raise PlatformError(f"{part.kind}: its account has no {' or '.join(lacking)}; add a `secret` with that")
         has = list(read[part.secret])
         raise PlatformError(
             f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(has) or 'no keys'}, "
@@ -114,15 +116,45 @@ def _resolved(api: Api, part: Part, key: str) -> str:
         raise PlatformError(str(error).replace(".service", f".{key}", 1)) from None
 
 
-def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
+def _secret(api: Api, part: Part, name: str) -> dict[str, str] | None:
     try:
         held = api.secret(part.namespace, name)
     except Missing:
-        if name != part.secret:
-            raise PlatformError(f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another") from None
-        needed = ", ".join(part.entry.account)
-        raise PlatformError(f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {needed}") from None
+        return None
     return {key: value.decode(errors="replace").strip("\r\n") for key, value in held.items()}
+
+
+def _lacking(api: Api, part: Part, read: dict[str, dict[str, str]]) -> Iterator[str]:
+    """Yield a line for each Secret of a part that was not found, and for each key that one of the others lacks."""
+    for name in (each for each in part.secrets if each not in read):
+        if name == part.secret:
+            yield f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {', '.join(_wanted(api, part))}"
+        else:
+            yield f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another"
+    for name, (secret, key) in part.sources.items():
+        if secret in read and key not in read[secret]:
+            keys = ", ".join(read[secret]) or "none"
+            yield f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}"
+
+
+def _wanted(api: Api, part: Part) -> tuple[str, ...]:
+    """Return the keys of a new Secret. Unless the entry decides, they depend on the product, as for `describe`."""
+    if (needed := part.entry.needed(part.written)) != part.entry.account:
+        return needed
+    products = [each for each in components.KNOWN[part.kind].signs().products if each.marks and each.account]
+    labels = [pod["metadata"].get("labels", {}) for pod in api.pods(part.namespace, part.selector)] if products else []
+    return needed + next((each.account for each in products if labels and selects(each.marks, labels[0])), ())
+
+
+def _in_pod(api: Api, part: Part, name: str, path: str) -> str:
+    """Return a file of the first server's container that has it, such as one that Vault's agent has injected."""
+    why = "no pod runs"
+    for member in members(api, part):
+        try:
+            return output_of(api, (member.namespace, member.instance.name, member.box), ["cat", path]).strip("\r\n")
+        except PlatformError as error:
+            why = str(error)
+    raise PlatformError(f"{part.kind}.keys.{name}: {path} cannot be read ({why}); name another file, or a Secret")
 
 
 def _in_header(api: Api, parts: Parts, place: str, source: str) -> str:
@@ -148,8 +180,20 @@ def _remedy(part: Part, name: str, has: list[str]) -> str:
 
 def problems(api: Api, parts: Parts) -> Iterator[str]:
     """Yield one line for each thing that the file names and the cluster lacks."""
+    yield from _of_parts(api, parts, credentials, _find_service)
+    for source in path_keys.sources(parts.paths):
+        try:
+            _in_header(api, parts, "paths", source)
+        except Away:
+            raise
+        except PlatformError as error:
+            yield str(error)
+
+
+def _of_parts(api: Api, parts: Parts, *steps: Callable[[Api, Part], object]) -> Iterator[str]:
+    """Yield why a part has no pods, or else the error of each step."""
     for part in parts.values():
-        for step in (_find_pods, credentials, _find_service):
+        for step in (_find_pods, *steps):
             try:
                 step(api, part)
             except Away:
@@ -158,13 +202,6 @@ def problems(api: Api, parts: Parts) -> Iterator[str]:
                 yield str(error)
                 if step is _find_pods:  # with a wrong namespace, everything else is missing too
                     break
-    for source in path_keys.sources(parts.paths):
-        try:
-            _in_header(api, parts, "paths", source)
-        except Away:
-            raise
-        except PlatformError as error:
-            yield str(error)
 
 
 def _find_pods(api: Api, part: Part) -> None:

@@ -12,6 +12,7 @@ from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.described import RIGHTS
 from chaosblink.platforms.kubernetes.manifests import Applier, render
+from chaosblink.platforms.place_keys import AFTER_START, _files_in_pod
 from chaosblink.platforms.platform_file import Parts
 
 RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
@@ -33,6 +34,11 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     return found
 
 
+def _entered(parts: Parts) -> list[str]:
+    """Return the namespaces in whose pods every run starts commands: to help a server, or to read a file."""
+    return [part.namespace for part in parts.values() if AFTER_START in part.written or _files_in_pod(part.written)]
+
+
 def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tuple[str, ...] = ()) -> list[Json]:
     """Return the objects that allow chaos; PlatformError if the file does not fit the cluster. Changes nothing.
 
@@ -52,7 +58,9 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
     # This policy lets a run change nothing of a node but its cordon.
     own += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
     logged = [part.namespace for part in parts.values() if part.log]
-    roles = render("described", named=_named(parts), also=sorted(also), nodes=nodes, logged=logged)
+    roles = render(
+        "described", named=_named(parts), also=sorted(also), nodes=nodes, logged=logged, entered=_entered(parts)
+    )
     return [namespace, *tls, *pulling, *own, *roles]
 
 
@@ -110,6 +118,7 @@ def guard(api: Api, parts: Parts, options: str) -> list[str]:
             allowed, role = False, {"rules": []}
         also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO, "").split())
         granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
+        allowed &= namespace not in _entered(parts) or "pods/exec" in granted
         if not allowed or any(set(wanted) - set(granted.get(kind, [])) for kind, wanted in named.items()):
             raise PlatformError(
                 f"namespace {namespace} does not allow chaos for this file; "

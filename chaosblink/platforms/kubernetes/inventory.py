@@ -28,7 +28,9 @@ from chaosblink.platforms.kubernetes.inventory_services import (
     way_in,
 )
 from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
+from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.products import CHANGING, ROLES, WRITES
+from chaosblink.platforms.place_keys import _files_in_pod
 
 __all__ = ["CHANGING", "IN_FRONT", "WRITES", "Found", "described", "servers"]
 
@@ -117,16 +119,35 @@ def described(api: Api) -> str:
         ports = ", ".join(map(str, _kinds_by_port(signs.every())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
+    judged = list(_judged(found))
+    for each, why in judged:
+        blank, title, *entry = _paragraph(each, why)
+        lines += [blank, title, *_pending(api, each), *entry]
+    taken = {each.kind: each for each, why in judged if not why and each in found}
+    return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
+
+
+def _judged(found: list[Found]) -> Iterator[tuple[Found, str]]:
+    """Yield all servers and their poolers, each with the reason to leave them out of the file, or with none."""
     taken: dict[str, Found] = {}
     for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
-        why = _left_out(each, each.entry(), taken, found)
-        lines += _paragraph(each, why)
+        yield each, (why := _left_out(each, each.entry(), taken, found))
         if not why:
             taken[each.kind] = each
             if each.signs.pooler and (pooler := _pooler(each)):
                 optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
-                lines += _paragraph(pooler, optional or _left_out(pooler, pooler.entry(), taken, found))
-    return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
+                yield pooler, optional or _left_out(pooler, pooler.entry(), taken, found)
+
+
+def _pending(api: Api, one: Found) -> Iterator[str]:
+    """Yield a comment for each pod that has not started. Only its events tell of a volume that cannot be mounted."""
+    for pod in (each for each in one.pods if each["status"]["phase"] == "Pending"):
+        name, _, why = why_not_ready(pod).partition(": ")
+        if why == "Pending":
+            about = f"involvedObject.uid={pod['metadata'].get('uid')},type=Warning"
+            events = _optional(api, f"{CORE}/namespaces/{one.namespace}/events", fieldSelector=about)
+            why = " ".join(events[-1].get("message", "").split())[:300] if events else "its containers are starting"
+        yield f"# {name} is Pending: {why}"
 
 
 def _beside(taken: dict[str, Found], found: list[Found]) -> Iterator[tuple[str, dict[str, Any]]]:
@@ -181,7 +202,8 @@ def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found:
         return "their pods share no label"
     if components.entry_of(one.kind).has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
-    if missing := [key for key in components.entry_of(one.kind).required() if key not in entry]:
+    has = [*entry, *(["secret"] if _files_in_pod(entry) else [])]
+    if missing := [key for key in components.entry_of(one.kind).required() if key not in has]:
         return f"you must add {' and '.join(missing)}"
     return ""
 
@@ -201,11 +223,16 @@ def _can_fail_over(one: Found, found: list[Found]) -> int:
 
 def servers(api: Api) -> list[Found]:
     """Return the servers of all namespaces, sorted by kind, namespace and owner."""
+    return _below(api, CORE)
+
+
+def _below(api: Api, root: str) -> list[Found]:
+    """Return the servers below a path of the API, which may be that of one namespace."""
     services: dict[str, list[Json]] = defaultdict(list)
-    for service in api.ask("list services", f"{CORE}/services")["items"]:
+    for service in api.ask("list services", f"{root}/services")["items"]:
         services[service["metadata"]["namespace"]].append(service)
     pods: dict[str, list[Json]] = defaultdict(list)
-    for pod in api.ask("list pods", f"{CORE}/pods")["items"]:
+    for pod in api.ask("list pods", f"{root}/pods")["items"]:
         if pod["status"].get("phase") in ("Pending", "Running"):
             pods[pod["metadata"]["namespace"]].append(pod)
     found = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 Entry = dict[str, Any]
 Notes = dict[str, str]
+_AGENT, _TEMPLATE = "vault.hashicorp.com/", "agent-inject-template-"
+"""How the annotations for Vault's injector begin, and among them those with a file's template."""
 
 
 class Key(NamedTuple):
@@ -30,22 +32,27 @@ def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
     """Return the keys of an entry that say how to log in to the server in a container, and comments on them."""
     variables = found.signs.variables_of(found.product, found.kind)
     declared = components.entry_of(found.kind)
-    sources = {name: value for name, names in variables.items() if (value := _first(found, box, names))}
+    account = (*declared.account, *declared.optional_account)
+    files = {name: file for name in account if (file := _injected(found.pods[0], box, variables.get(name, ())))}
+    others = {name: names for name, names in variables.items() if name not in files}
+    sources = {name: value for name, names in others.items() if (value := _first(found, box, names))}
     held = {name: value for name, value in sources.items() if isinstance(value, Key)}
     plain = {name: value for name, value in sources.items() if isinstance(value, str)}
-    secret, note = _account(found, box, held)
+    secret, note = ("", "") if "password" in files else _account(found, box, held)
     entry: Entry = {"secret": secret} if secret else {}
     notes = {"secret": "; ".join(filter(None, (note, found.product.advice)))}
-    wanted = [name for name in held if name in (*declared.account, *declared.optional_account)]
+    wanted = [name for name in held if name in account]
     keys = {name: held[name].key if held[name].secret == secret else "/".join(held[name]) for name in wanted}
-    if keys := {name: key for name, key in keys.items() if key != name}:
-        entry["keys"] = keys
+    if keys := {name: key for name, key in keys.items() if key != name} | files:
+        entry["keys"], notes["keys"] = keys, "Vault's agent injects these files" if files else ""
     name, _, port = service.partition(":")
     inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
-    seen = Seen(found.product, found.port, plain, held, inside, _probed_host(box), _files(found.pods[0], box))
+    seen = Seen(
+        found.product, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
+    )
     for key, guess in found.signs.settings(seen).items():
         entry[key], notes[key] = guess
-    if CA not in held and found.signs.uses_tls(seen):
+    if CA not in seen.held and found.signs.uses_tls(seen):
         notes["secret"] += "; add ca.crt, because the servers use TLS"
     return entry, notes
 
@@ -101,6 +108,24 @@ def _first(found: Found, box: Json, names: tuple[str, ...]) -> Key | str | None:
             if key in (found.around.secrets or {}).get(secret, []):
                 return Key(secret, key)
     return None
+
+
+def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
+    """Return the file of Vault's agent that one of these variables names, or else one that is named like them.
+
+    It goes before a Secret, as in the start scripts of Bitnami's images. Only a template leaves the bare value in it.
+    """
+    annotations = pod["metadata"].get("annotations") or {}
+    said = {key.removeprefix(_AGENT): value for key, value in annotations.items() if key.startswith(_AGENT)}
+    files = []
+    for name in (key.removeprefix(_TEMPLATE) for key in said if key.startswith(_TEMPLATE)):
+        folder = said.get(f"secret-volume-path-{name}") or said.get("secret-volume-path", "/vault/secrets")
+        files.append(PurePosixPath(folder, said.get(f"agent-inject-file-{name}", name)))
+    values = {each["name"]: each.get("value") for each in box.get("env") or []}
+    named = [file for file in files if str(file) in map(values.get, names)]
+    is_first = box is pod["spec"]["containers"][0]  # a sidecar, such as a Sentinel, may have another password
+    alike = [file for file in files if file.name in names and is_first]
+    return str(next(iter(named or alike), ""))
 
 
 def _mounted(pod: Json, box: Json, file: PurePosixPath) -> Key | None:

@@ -94,7 +94,7 @@ _SEALED = r"(?<![\w-])sealed(?![\w-])"
 """Vault's own word for that state, in its errors and as a server's role, but not within a name."""
 _TO_UNSEAL_ITSELF = (
     "plan a migration to auto-unseal, which needs the unseal keys, a restart of every server and a short outage; "
-    "outside a cluster, after_start can name a command that unseals it"
+    "for a test, after_start can name a command that unseals it"
 )
 
 
@@ -121,6 +121,6 @@ ADVICE = VaultAdvice(
         "certificate verify failed": "check ca.crt and the host",
         _SEALED: "unseal it, unless it was sealed on purpose or has been removed from the cluster",
     },
-    helps={_SEALED: "unseal it now; outside a cluster, vault.after_start can name a command for that"},
+    helps={_SEALED: "unseal it now; vault.after_start can name a command for that"},
     if_silent="`timeout=5`, also in the platform file's entry",
 )

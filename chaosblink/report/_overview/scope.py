@@ -36,7 +36,7 @@ def of(run: Run, rounds: Sequence[Round]) -> Scope:
     """Return the scope of a run with these rounds, which are in the order in which they ran."""
     every = [found for each in rounds if (found := _readiness.of(each))]
     vanished = [line for each in rounds for line in _vanished(each)]
-    limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
+    limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
     if any(each.deletes_data for each in every):
         limits.append("With --deletes-data, only our own writes were looked for.")
     return Scope(vanished, _warnings(every), limits, list(_about_rules(every)))
@@ -56,6 +56,16 @@ def _left_out(run: Run) -> Iterator[str]:
     offered = max((part[OFFERED] for part in parts if isinstance(part.get(OFFERED), int)), default=0)
     if (left := offered - len(run.experiments)) > 0:
         yield f"This run left out {left} of {offered} experiments."
+
+
+def _helped(run: Run) -> Iterator[str]:
+    """Say which servers did not have to return by themselves."""
+    values = run.facts_with_shards[-1].get("values")
+    for kind, entry in values.items() if isinstance(values, dict) else ():
+        if isinstance(entry, dict) and "after_start" in entry:
+            did = "unsealed" if "unseal" in str(entry["after_start"]) else "helped"
+            title = class_of(kind).title or kind
+            yield f"The suite {did} each restarted server of {title} with `after_start`, so none had to return alone."
 
 
 def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
