@@ -20,7 +20,7 @@ from blinkchamber.clients.credentials import PATH
 from blinkchamber.components import identity, vault
 from chaosblink.components import https
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, login, value_of
+from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, Tokens, login, value_of
 from chaosblink.products.identity.sessions import introspect
 from chaosblink.waiting import Timeout, until
 
@@ -80,11 +80,80 @@ class Exists(Refused):
     """ZITADEL already has the object."""
 
 
-class Setup:
-    """One set-up. Each step is retried, because ZITADEL's reads and permissions lag behind its writes."""
+class _Administrator:
+    """The steps of a set-up. Each is retried, because ZITADEL's reads and permissions lag behind its writes."""
+
+    def __init__(self, zitadel: httpx.Client, token: str, within_s: float) -> None:
+        self._zitadel, self._token, self._within_s = zitadel, token, within_s
+
+    def _until(self, step: Callable[[], T], what: str) -> T:
+        try:
+            return until(step, self._within_s, what, EVERY_S)
+        except Timeout as timeout:
+            raise PlatformError(str(timeout)) from None
+
+    def _organization(self) -> str:
+        found = self._call("org.v2.OrganizationService/ListOrganizations", queries=[{"defaultQuery": {}}])
+        return str(found["result"][0]["id"])
+
+    def _add_login_client(self, organization: str, roles: list[str]) -> None:
+        machine = {"name": "BlinkChaos login client"}
+        self._add(f"{USERS}/CreateUser", organizationId=organization, userId=NAME, username=NAME, machine=machine)
+        administrator = "internal_permission.v2.InternalPermissionService/CreateAdministrator"
+        self._add(administrator, userId=NAME, resource={"instance": True}, roles=roles)
+
+    def _add_people(self, organization: str, names: list[str], **password: Json) -> None:
+        for number, name in enumerate(names):
+            self._add(
+                f"{USERS}/AddHumanUser",
+                organization={"orgId": organization},
+                username=name,
+                profile={"givenName": "User", "familyName": str(number)},
+                email={"email": name, "isVerified": True},
+                **password,
+            )
+
+    def _add_project(self, organization: str, applications: dict[str, Json]) -> dict[str, Json]:
+        """Create the project with these applications, and return all that it has by name."""
+        self._add("project.v2.ProjectService/CreateProject", organizationId=organization, projectId=NAME, name=NAME)
+        for name, configuration in applications.items():
+            self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name=name, **configuration)
+        listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
+        return {each["name"]: each for each in listed["applications"]}
+
+    def _new_token(self, expires: str) -> str:
+        return str(self._call(f"{USERS}/AddPersonalAccessToken", userId=NAME, expirationDate=expires)["token"])
+
+    def _log_in(self, person: Person) -> Tokens:
+        """Log a user in as a run does, or raise LoginFailed."""
+        steps = login(person)
+        request = next(steps)
+        try:
+            while True:
+                request = steps.send(self._send(request))
+        except StopIteration as done:
+            tokens: Tokens = done.value
+            return tokens
+
+    def _send(self, request: Request) -> Answer:
+        answer = self._zitadel.request(request.method, request.target, headers=request.headers, content=request.body)
+        return Answer(answer.status_code, answer.headers, answer.content)
+
+    def _add(self, procedure: str, **body: Any) -> None:
+        with suppress(Exists):
+            self._call(procedure, **body)
+
+    def _call(self, procedure: str, **body: Any) -> Json:
+        headers = {"authorization": f"Bearer {self._token}"}
+        return _json(self._zitadel.post(f"/zitadel.{procedure}", json=body, headers=headers))
+
+
+class Setup(_Administrator):
+    """BlinkChamber's set-up, which also has an API, and keeps its secrets in Vault."""
 
     def __init__(self, order: Order, zitadel: httpx.Client, secrets: httpx.Client) -> None:
-        self._order, self._zitadel, self._vault = order, zitadel, secrets
+        super().__init__(zitadel, order.admin_token, order.within_s)
+        self._order, self._vault = order, secrets
 
     def run(self) -> dict[str, str]:
         """Return Vault's secret after a user has logged in with it; PlatformError names the step that failed."""
@@ -99,12 +168,6 @@ class Setup:
         self._until(lambda: self._ask_vault("POST", {"data": fresh}), "Vault stores the suite's secret")
         return self._until(lambda: self._tried(fresh), "a test user logs in")
 
-    def _until(self, step: Callable[[], T], what: str) -> T:
-        try:
-            return until(step, self._order.within_s, what, EVERY_S)
-        except Timeout as timeout:
-            raise PlatformError(str(timeout)) from None
-
     def _stored(self) -> dict[str, str]:
         return dict(self._ask_vault("GET")["data"]["data"])
 
@@ -113,26 +176,11 @@ class Setup:
         token = _json(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
         return _json(self._vault.request(method, f"/v1/{PATH}", json=body, headers={"X-Vault-Token": token}))
 
-    def _organization(self) -> str:
-        found = self._call("org.v2.OrganizationService/ListOrganizations", queries=[{"defaultQuery": {}}])
-        return str(found["result"][0]["id"])
-
     def _add_users(self, organization: str) -> bool:
-        machine = {"name": "BlinkChaos login client"}
-        self._add(f"{USERS}/CreateUser", organizationId=organization, userId=NAME, username=NAME, machine=machine)
-        administrator = "internal_permission.v2.InternalPermissionService/CreateAdministrator"
-        self._add(administrator, userId=NAME, resource={"instance": True}, roles=ROLES)
+        self._add_login_client(organization, ROLES)
         # A hash, because the generated password may lack a kind of character that ZITADEL's policy demands.
         hashed = bcrypt.hashpw(self._order.user_password.encode(), bcrypt.gensalt(self._order.bcrypt_cost)).decode()
-        for number in range(self._order.users):
-            self._add(
-                f"{USERS}/AddHumanUser",
-                organization={"orgId": organization},
-                username=_login_name(number),
-                profile={"givenName": "User", "familyName": str(number)},
-                email={"email": _login_name(number), "isVerified": True},
-                hashedPassword={"hash": hashed},
-            )
+        self._add_people(organization, [*map(_login_name, range(self._order.users))], hashedPassword={"hash": hashed})
         return True
 
     def _add_applications(self, organization: str) -> tuple[dict[str, str], str]:
@@ -140,14 +188,10 @@ class Setup:
 
         All applications are in one project, because an API may introspect only the tokens of its own project.
         """
-        self._add("project.v2.ProjectService/CreateProject", organizationId=organization, projectId=NAME, name=NAME)
-        self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="login", oidcConfiguration=APPLICATION)
-        self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="api", apiConfiguration=API)
+        wanted: dict[str, Json] = {"login": {"oidcConfiguration": APPLICATION}, "api": {"apiConfiguration": API}}
         if self._order.own_page:
-            own_page: Json = APPLICATION | {"loginVersion": {"loginV2": {}}}
-            self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="video", oidcConfiguration=own_page)
-        listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
-        found = {each["name"]: each for each in listed["applications"]}
+            wanted["video"] = {"oidcConfiguration": {**APPLICATION, "loginVersion": {"loginV2": {}}}}
+        found = self._add_project(organization, wanted)
         ids = {
             "client_id": found["login"]["oidcConfiguration"]["clientId"],
             "api_client_id": found["api"]["apiConfiguration"]["clientId"],
@@ -159,35 +203,42 @@ class Setup:
 
     def _new_secrets(self, api: str) -> dict[str, str]:
         secret = self._call(f"{APPLICATIONS}/GenerateClientSecret", projectId=NAME, applicationId=api)["clientSecret"]
-        token = self._call(f"{USERS}/AddPersonalAccessToken", userId=NAME, expirationDate=NEVER)["token"]
-        return {"api_secret": secret, "token": token}
+        return {"api_secret": secret, "token": self._new_token(NEVER)}
 
     def _tried(self, secret: dict[str, str]) -> dict[str, str]:
         """Log the newest user in and introspect the token, as a run does. Return `secret`, or raise LoginFailed."""
         name, password = _login_name(self._order.users - 1), self._order.user_password
         person = Person(name, password, secret["token"], secret["client_id"], login_client_id=NAME)
-        steps = login(person)
-        request = next(steps)
-        try:
-            while True:
-                request = steps.send(self._send(request))
-        except StopIteration as done:
-            request = introspect(person, done.value, secret["api_client_id"], secret["api_secret"])
+        request = introspect(person, self._log_in(person), secret["api_client_id"], secret["api_secret"])
         if value_of("introspection", self._send(request), "active") != "True":
             raise LoginFailed("introspection:inactive")
         return secret
 
-    def _send(self, request: Request) -> Answer:
-        answer = self._zitadel.request(request.method, request.target, headers=request.headers, content=request.body)
-        return Answer(answer.status_code, answer.headers, answer.content)
 
-    def _add(self, procedure: str, **body: Any) -> None:
-        with suppress(Exists):
-            self._call(procedure, **body)
+class _GuestSetup(_Administrator):
+    """The set-up of another team's ZITADEL, for the entry `identity` of a platform file."""
 
-    def _call(self, procedure: str, **body: Any) -> Json:
-        headers = {"authorization": f"Bearer {self._order.admin_token}"}
-        return _json(self._zitadel.post(f"/zitadel.{procedure}", json=body, headers=headers))
+    def run(self, names: list[str], password: str, expires: str) -> dict[str, str]:
+        """Return the entry's account after a user has logged in with it; PlatformError names the step that failed."""
+        organization = self._until(self._organization, "ZITADEL accepts its administrator's token")
+        self._until(lambda: self._add_users(organization, names, password), "ZITADEL has the test users")
+        client_id = self._until(lambda: self._add_application(organization), "ZITADEL has the suite's application")
+        token = self._until(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
+        person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_s=60)
+        self._until(lambda: self._log_in(person), "a test user logs in")
+        client = {"client_id": client_id, "redirect_uri": person.redirect_uri}
+        users = {"username": "\n".join(names), "password": password}
+        return users | client | {"login_client_token": token, "login_client_id": NAME}
+
+    def _add_users(self, organization: str, names: list[str], password: str) -> bool:
+        self._add_login_client(organization, ROLES[:1])
+        # No hash, so that a login costs what this ZITADEL's own settings demand.
+        self._add_people(organization, names, password={"password": password})
+        return True
+
+    def _add_application(self, organization: str) -> str:
+        found = self._add_project(organization, {"login": {"oidcConfiguration": APPLICATION}})
+        return str(found["login"]["oidcConfiguration"]["clientId"])
 
 
 def _login_name(number: int) -> str:

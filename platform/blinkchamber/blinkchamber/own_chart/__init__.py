@@ -1,0 +1,1 @@
+"""Deploys the user's own chart to kind, and tests it."""

@@ -1,0 +1,203 @@
+"""From an installed chart to a complete platform file: its servers, their accounts, an open Vault and test users."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
+from pathlib import Path
+
+import httpx
+import yaml
+
+from blinkchamber.own_chart import _secrets, _vault, _zitadel
+from chaosblink import components, scalars, schemas, yaml_files
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import path_keys, platform_file
+from chaosblink.platforms.kubernetes import described, inventory
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+from chaosblink.platforms.kubernetes.inventory_services import labels
+from chaosblink.platforms.kubernetes.label_selectors import selects
+from chaosblink.platforms.place_keys import AFTER_START
+from chaosblink.platforms.platform_file import NOT_SERVERS, Part, Parts
+from chaosblink.text_files import FileError
+
+Progress = Callable[[str], None]
+VAULT, IDENTITY = "vault", "identity"
+OPENS_WITHIN_S = 180.0
+"""Seconds for Vault to open once the chart is installed."""
+
+
+def read_corrections(file: Path | None) -> Json:
+    """Return the keys of a file that corrects the guesses. Its entries may be incomplete, and `null` removes one."""
+    content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(file, written=True))) if file else {}
+    known = [*components.describable(), *NOT_SERVERS]
+    if not isinstance(content, dict):
+        raise FileError(f"{file}: it takes entries of a platform file, as in `redis: {{back_within: 15s}}`")
+    for name, entry in content.items():
+        if name not in known:
+            raise FileError(f"{file}: a platform file has no {name}{schemas.did_you_mean(str(name), known)}")
+        if name not in NOT_SERVERS and not isinstance(entry, dict | None):
+            raise FileError(f"{file}: {name} takes a mapping, or null to leave it out")
+    return content
+
+
+def as_text(content: Json) -> str:
+    """Return a platform file as YAML."""
+    return yaml.safe_dump(content, sort_keys=False, width=10_000, allow_unicode=True)
+
+
+class SetUp:
+    """The servers of one namespace, and of those that the corrections name.
+
+    Vault is initialised and unsealed only in a cluster that we have created.
+    """
+
+    def __init__(self, api: Api, namespace: str, corrections: Json, progress: Progress, *, own_cluster: bool) -> None:
+        self._api, self._namespace, self._corrections = api, namespace, corrections
+        self._progress, self._own_cluster = progress, own_cluster
+        self._vault: _vault.Vault | None = None
+        self._is_zitadel = False
+
+    def advance(self) -> None:
+        """Open Vault as far as its pods allow by now. Call it repeatedly; PlatformError only if waiting cannot help."""
+        with suppress(Away):
+            if not self._vault and (content := self._guessed()[0]).get(VAULT, {}).get("selector"):
+                self._use_vault(content)
+            if self._vault:
+                self._vault.advance()
+
+    @property
+    def vault_is_open(self) -> bool:
+        """Whether there is a Vault with a leader, whose running servers are all unsealed."""
+        return bool(self._vault and not self._vault.waits_for)
+
+    @property
+    def waits_for(self) -> str:
+        """Why Vault is not open; empty if it is, or if there is none."""
+        return self._vault.waits_for if self._vault else ""
+
+    def vault_variables(self) -> AbstractContextManager[dict[str, str]]:
+        """Return a context in which these variables lead Vault's own command to the leader, as its administrator."""
+        if not self._vault:
+            raise PlatformError(f"no Vault was found in the namespace {self._namespace}")
+        return self._vault.variables()
+
+    def changes(self) -> list[str]:
+        """Return what `platform` would create, one line each; PlatformError if it cannot. Changes nothing."""
+        content, lines = self._entries(), []
+        if self._is_ours(content, VAULT):
+            vault = self._use_vault(content)
+            vault.administrator()
+            mount = content[VAULT].get("mount", _vault.NAME)
+            lines.append(f"in Vault: the KV engine {mount}, the policy {_vault.NAME}, and a token with that policy")
+            lines.append(f"the Secret {vault.part.namespace}/{_vault.ACCOUNT}")
+        if self._is_ours(content, IDENTITY):
+            part = _part(content, IDENTITY)
+            lines.append(
+                f"in ZITADEL, as the administrator in {_zitadel.administrator(self._api, part).source}: "
+                f"{_zitadel.USERS} test users, a project with an application, "
+                f"and a machine user whose token can log in as anyone for {_zitadel.TOKEN_DAYS} days"
+            )
+            lines.append(f"the Secret {part.namespace}/{_zitadel.ACCOUNT}")
+        return lines
+
+    def platform(self) -> Json:
+        """Create the missing accounts, and return the platform file's content with the corrections."""
+        try:
+            content = self._completed()
+        except (OSError, httpx.HTTPError) as error:
+            raise PlatformError(f"a server did not answer during its set-up ({error}); see its pods' logs") from None
+        described.check(self._api, _checked(content))
+        return content
+
+    def _completed(self) -> Json:
+        if self._own_cluster and (early := self._guessed()[0]).get(VAULT, {}).get("selector"):
+            self._use_vault(early).wait_until_open(OPENS_WITHIN_S)  # only then does a Service lead to its leader
+        content = self._entries(self._progress)
+        if VAULT in content:
+            vault = self._use_vault(content)
+            account = vault.account() if self._is_ours(content, VAULT) else {}
+            content[VAULT] = _merged(content[VAULT], account)
+            if AFTER_START not in (self._corrections.get(VAULT) or {}):
+                content[VAULT] = _merged(content[VAULT], vault.after_start())
+        if self._is_ours(content, IDENTITY):
+            part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
+            content[IDENTITY] |= _zitadel.set_up(self._api, part, _zitadel.administrator(self._api, part), knows_issuer)
+            self._progress(f"created {_zitadel.USERS} test users in ZITADEL, and one has logged in")
+        return content
+
+    def _is_ours(self, content: Json, kind: str) -> bool:
+        """Return whether we make the account of an entry, in the Secret that `describe` asks the user to create."""
+        entry, own = content.get(kind, {}), f"chaosblink-{kind}"
+        if entry.get("secret") != own or (kind == IDENTITY and not self._is_zitadel):
+            return False
+        return not _secrets.is_the_users(self._api, entry["namespace"], own)
+
+    def _use_vault(self, content: Json) -> _vault.Vault:
+        part = _part(content, VAULT)
+        self._vault = self._vault or _vault.Vault(self._api, part, self._progress, self._own_cluster)
+        self._vault.part = part
+        return self._vault
+
+    def _entries(self, tell: Progress = lambda _: None) -> Json:
+        """Return the corrected entries that are complete; PlatformError if there are none."""
+        content, left_out = self._guessed()
+        for kind, why in left_out.items():
+            del content[kind]
+            tell(f"warning: {kind} is not tested, because {why}; correct that in a file for --platform")
+        if not (kinds := [kind for kind in content if kind not in NOT_SERVERS]):
+            why = "".join(f"{kind} is left out, because {why}; " for kind, why in left_out.items())
+            raise PlatformError(
+                f"no servers to test were found in the namespace {self._namespace}; {why}name them with --platform FILE"
+            )
+        _checked(content)
+        tell(f"found {', '.join(kinds)}")
+        return content
+
+    def _guessed(self) -> tuple[Json, dict[str, str]]:
+        """Return the corrected entries, and why some of them cannot be used."""
+        corrected = {kind: entry or {} for kind, entry in self._corrections.items() if kind not in NOT_SERVERS}
+        places = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
+        found = [each for place in sorted(places) for each in inventory._below(self._api, f"{CORE}/namespaces/{place}")]
+        found = [each for each in found if self._fits(each, corrected.get(each.kind, {}))]
+        guesses: Json = {}
+        left_out: dict[str, str] = {}
+        for each, why in sorted(inventory._judged(found), key=lambda judged: bool(judged[1])):
+            if each.kind not in guesses and (not why or each in found or corrected.get(each.kind)):
+                guesses[each.kind] = each.entry()
+                left_out |= {each.kind: why} if why and each.kind not in corrected else {}
+                if each.kind == IDENTITY:
+                    self._is_zitadel = bool(each.product.account)
+        for kind in (each for each in guesses if "secret" in corrected.get(each, {})):
+            guesses[kind].pop("keys", None)  # they are those of another Secret
+        content = _merged(guesses, self._corrections)
+        for kind in (each for each in corrected if each in content):
+            usual = {"secret": _vault.ACCOUNT} if kind == VAULT else {}
+            content[kind] = {"namespace": self._namespace} | usual | content[kind]
+        return content, left_out
+
+    def _fits(self, found: inventory.Found, corrected: Json) -> bool:
+        """Return whether these servers may be the ones that a correction means."""
+        is_there = found.namespace == (corrected.get("namespace") or self._namespace)
+        selector = str(corrected.get("selector") or "")
+        return is_there and (not selector or selects(selector, labels(found.pods[0])))
+
+
+def _checked(content: Json) -> Parts:
+    return platform_file._checked(content, {}, "the guesses with the corrections of --platform", only_read=False)
+
+
+def _part(content: Json, kind: str) -> Part:
+    return Parts({kind: platform_file._with_types(content[kind])})[kind]
+
+
+def _merged(guess: Json, correction: Json) -> Json:
+    """Return a mapping with the keys of a correction, at any depth; None removes a key."""
+    merged = dict(guess)
+    for key, value in correction.items():
+        if value is None:
+            merged.pop(key, None)
+        else:
+            are_mappings = isinstance(guess.get(key), dict) and isinstance(value, dict)
+            merged[key] = _merged(guess[key], value) if are_mappings else value
+    return merged
