@@ -17,6 +17,7 @@ MODULES = {f"chaosblink.runs.{name}": name for name in ("control", "extra_time",
 """Whole modules, and their files in `_retired/`."""
 NAMES = {
     "chaosblink.companions.companion": ("adaptation", "Companion.lighten"),
+    "chaosblink.faults": ("fault_lists", "OF_AGENTS"),
     "chaosblink.judgement.checkers.coverage": ("early_rounds", "stalled_ms"),
     "chaosblink.judgement.checkers.durability": ("judgement", "LOSSES"),
     "chaosblink.judgement.checkers.failover": ("judgement", "failover"),
@@ -29,6 +30,7 @@ NAMES = {
     "chaosblink.judgement.reruns": ("judgement", "ABOUT_LEADERS"),
     "chaosblink.judgement.slowness": ("judgement", "CONTROL LIGHTEST NOT_RECOVERED RECOVERED TOO_SLOW"),
     "chaosblink.judgement.verdicts": ("judgement", "COMPARES FROM_T0"),
+    "chaosblink.platforms.kubernetes.described": ("fault_lists", "BY_AGENTS RIGHTS"),
     "chaosblink.products.postgresql.waits": ("patroni_api", "ASK_PATRONI"),
     "chaosblink.products.redis.check": ("sentinel_warnings", "of_failover of_quorum"),
     "chaosblink.products.vault.check": ("seal_warnings", "of_failover"),

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from chaoslib.exceptions import ActivityFailed
 
-from chaosblink import components, text_files
+from chaosblink import _traits, components, text_files
 from chaosblink.activities import detects_in_s, failing
 from chaosblink.arguments import add_activities, convert_calls
 from chaosblink.clients import extras, workload
@@ -149,7 +149,7 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
     opened = map(journal.load, journal.open_faults(_target()))
-    entries = [entry for entry in opened if entry.arguments.get("stays_down") or entry.fault == "power-off"]
+    entries = [entry for entry in opened if _traits.holds_down(entry.fault, entry.arguments)]
     dead, asked = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
 
     def announced() -> bool:

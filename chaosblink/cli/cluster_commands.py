@@ -4,14 +4,27 @@ from __future__ import annotations
 
 import os
 import sys
+from functools import cached_property
 from pathlib import Path
 
 import click
 
+from chaosblink import _traits
 from chaosblink.cli._conformance import FROM
 from chaosblink.cli.options import name_option, platform_option, progress
 from chaosblink.platforms import CONTEXT, NAME_A_FILE, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
+
+
+class _Rights(click.Choice):
+    """The values of `--also`. They are looked up late, because the faults take half a second to import."""
+
+    def __init__(self) -> None:
+        self.case_sensitive = True
+
+    @cached_property
+    def choices(self) -> tuple[str, ...]:  # type: ignore[override]
+        return tuple(sorted(set(_traits.rights().values())))
 
 
 @click.command()
@@ -83,7 +96,7 @@ def check(name: str, file: Path | None) -> None:
 @click.option(
     "--also",
     multiple=True,
-    type=click.Choice(["pod-delete", "drain", "hand-over", "power-off", "delay"]),
+    type=_Rights(),
     help="With --platform: also grant the rights for these faults (repeatable).",
 )
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")

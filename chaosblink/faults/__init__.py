@@ -10,21 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink import plugins
+from chaosblink._traits import Traits as Traits
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
-
-OF_AGENTS = (
-    "delay",
-    "full-disk",
-    "isolate",
-    "kill",
-    "lag",
-    "packet-loss",
-    "pause",
-    "power-off",
-    "slow-disk",
-    "switchover",
-)
-"""Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
 
 
 class Driver:

@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from typing import cast
 
+from chaosblink._traits import Traits
 from chaosblink.faults import _storage
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.kill import Kill
@@ -18,6 +19,7 @@ from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable, Supervised
 
 WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
+_CONSENT = "Some experiments fail or delay a server's disk writes with strace, as root, and may restart it."
 NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
 
 
@@ -60,6 +62,7 @@ class SlowDisk(DiskFault):
     """Every flush takes `ms` longer."""
 
     name = "slow-disk"
+    traits = Traits(builds_on=("kill",), consent=_CONSENT, by_agents=True)
 
     def __init__(self, target: Breakable, ms: int = 100) -> None:
         super().__init__(target)
@@ -73,6 +76,7 @@ class NoSpace(DiskFault):
     """The writes that need space fail with ENOSPC."""
 
     name = "full-disk"
+    traits = Traits(builds_on=("kill",), consent=_CONSENT, by_agents=True)
 
     def restore(self, effect: Effect) -> _storage.Undone:
         """End the fault, and wait until the servers work. Their supervisor starts one that had to be ended."""

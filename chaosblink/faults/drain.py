@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.faults.pods import Departures, PodFault, snapshot
 from chaosblink.platforms.kubernetes import changes
@@ -27,6 +28,7 @@ class Drain(PodFault):
     """
 
     needs = Needs.WHOLE_NODE
+    traits = Traits(removes="pod", right="drain")
 
     def __init__(self, target: KubernetesTarget) -> None:
         super().__init__(target)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from chaosblink import components
+from chaosblink._traits import Traits
 from chaosblink.components._deployment import Abilities
 from chaosblink.components.server import Deployment
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs
@@ -24,6 +25,16 @@ class Isolate:
     """A partition. t0 is the earliest moment at which the first packet can have been dropped."""
 
     needs = Needs.PROCESSES
+    traits = Traits(
+        removes="server",
+        sudden=True,
+        hangs=True,
+        done="cut off",
+        splits=True,
+        builds_on=("isolate",),
+        basic=True,
+        by_agents=True,
+    )
     _remedy = ""
 
     def __init__(self, target: Breakable, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:

@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, alive, instances_of, pairs
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Supervised
@@ -24,6 +25,7 @@ class Kill:
     """SIGKILL the whole process tree. t0 is when the first victim's main process was seen gone."""
 
     needs = Needs.PROCESSES
+    traits = Traits(removes="server", sudden=True, done="killed", builds_on=("kill",), basic=True, by_agents=True)
 
     def __init__(self, target: Supervised, stays_down: bool = False) -> None:
         """`stays_down`: the supervisor restarts the victims only when the fault is reverted, as if their machine

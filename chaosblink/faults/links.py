@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.isolate import first_drop
 from chaosblink.instances import Instance
@@ -17,6 +18,7 @@ from chaosblink.platforms.interface import Breakable
 
 FIRST_DROP_S = 30.0
 """At a loss of 1 %, a server with 30 packets a second almost certainly loses one in this time."""
+_CONSENT = "Some experiments drop a server's packets."
 NOT_CONNECTED = "has no direct connection to a follower; replication through a proxy or NAT cannot be held back"
 
 
@@ -67,6 +69,7 @@ class PacketLoss(_LinkFault):
     """A random share of the packets to and from the server is dropped."""
 
     name = "packet-loss"
+    traits = Traits(builds_on=("isolate",), consent=_CONSENT, by_agents=True)
 
     def __init__(self, target: _Filtered, percent: int = 10) -> None:
         super().__init__(target)
@@ -80,6 +83,7 @@ class Lag(_LinkFault):
     """Nothing that a leader sends on its open connections to its followers arrives. All other traffic goes on."""
 
     name = "lag"
+    traits = Traits(consent=_CONSENT, by_agents=True)
 
     def __init__(self, target: _Filtered, followers: Mapping[str, str]) -> None:
         """`followers` has the address of each by its name."""

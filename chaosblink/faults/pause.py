@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, pairs
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Breakable
@@ -20,6 +21,17 @@ class Pause:
     """SIGSTOP the whole process tree. t0 is when all of the first victim's processes were seen in state T."""
 
     needs = Needs.PROCESSES
+    traits = Traits(
+        removes="server",
+        sudden=True,
+        hangs=True,
+        freezes=True,
+        done="frozen",
+        way="freeze",
+        builds_on=("pause",),
+        basic=True,
+        by_agents=True,
+    )
 
     def __init__(self, target: Breakable) -> None:
         self._target = target

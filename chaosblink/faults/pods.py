@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
@@ -157,6 +158,8 @@ class PodFault:
 
 class PodDelete(PodFault):
     """Delete pods, with their grace period or by force. t0 is when the first deletion was sent."""
+
+    traits = Traits(removes="pod", right="pod-delete")
 
     def __init__(self, target: KubernetesTarget, force: bool = False) -> None:
         """`force`: the API removes the pod immediately, without waiting for its processes. A kubelet kills them after

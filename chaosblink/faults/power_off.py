@@ -7,6 +7,7 @@ import socket
 import time
 from functools import partial
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of
 from chaosblink.faults.isolate import FIRST_DROP_S, Isolate, first_drop
 from chaosblink.faults.kill import Kill
@@ -23,6 +24,18 @@ class PowerOff(Isolate):
     """A partition and a kill. t0 is when all victims are told to stand still, just before both."""
 
     needs = Needs.NAMESPACES
+    traits = Traits(
+        removes="server",
+        sudden=True,
+        silent=True,
+        holds_down=True,
+        done="powered off",
+        builds_on=("isolate", "kill", "pause"),
+        consent="A power-off kills a server and cuts it off from all its clients, which may hang until it returns.",
+        on_request=True,
+        by_agents=True,
+        right="power-off",
+    )
 
     def __init__(self, target: Supervised) -> None:
         super().__init__(target)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from chaosblink import components
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, Workload, delete, workloads
 from chaosblink.platforms.kubernetes import changes
@@ -17,6 +18,8 @@ ROLLED_OUT_S = 180.0
 
 class RollingRestart(PodFault):
     """Replace one pod after another, each ready before the next. t0 is when the first victim began to terminate."""
+
+    traits = Traits(right="pod-delete")
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Restart the victims' workloads one after another and return once all their pods are new and ready."""

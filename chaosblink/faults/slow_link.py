@@ -10,6 +10,7 @@ from functools import partial
 from typing import Protocol
 
 from chaosblink import components
+from chaosblink._traits import Traits
 from chaosblink.components.server import Deployment
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.isolate import ANSWER_S
@@ -40,6 +41,13 @@ class Delay:
     """A slow link, proven by netem's counter. t0 is the earliest moment at which a packet can be late."""
 
     needs = Needs.NAMESPACES
+    traits = Traits(
+        builds_on=("isolate",),
+        consent="A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
+        on_request=True,
+        by_agents=True,
+        right="delay",
+    )
 
     def __init__(self, target: _Shaped, ms: int = 100) -> None:
         self._target, self._ms = target, whole_number("delay: ms", ms, 1, LONGEST_MS)

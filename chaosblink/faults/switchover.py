@@ -7,6 +7,7 @@ import signal
 import time
 from typing import Any
 
+from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.instances import Service
 from chaosblink.platforms import Target, processes
@@ -37,6 +38,8 @@ class LeaderChange:
 
 class Switchover(LeaderChange):
     """Send SIGUSR1 to the leader's main process, which hands over. t0 is when it was sent."""
+
+    traits = Traits(planned=True, basic=True, by_agents=True, right="hand-over")
 
     def __init__(self, target: Breakable) -> None:
         """`target` is unused, because the signal goes to pids; every fault receives it."""

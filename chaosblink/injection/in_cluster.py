@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
-from chaosblink import components, faults
+from chaosblink import _traits, components, faults
 from chaosblink.components._deployment import Abilities
 from chaosblink.faults import _storage
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
@@ -42,10 +42,8 @@ class AgentFault:
 
     def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
-        if self._name not in faults.OF_AGENTS:
-            raise FaultError(
-                f"{name} is not supported by a cluster's agents; they support {', '.join(faults.OF_AGENTS)}"
-            )
+        if name not in (supported := _traits.of_agents()):
+            raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
         faults.of(self._name, target, **arguments)  # rejects what the agents would reject
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
@@ -83,7 +81,7 @@ class AgentFault:
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
         held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
-        stays_down = self._arguments.get("stays_down") or self._name == "power-off"
+        stays_down = _traits.holds_down(self._name, self._arguments)
         escaped = self._restarted(held) if held and stays_down else []
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
         if escaped:
@@ -176,7 +174,7 @@ class ClusterDriver(faults.Driver):
     """Faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
 
     def refusal(self, name: str) -> str:
-        needs_local = name not in faults.OF_AGENTS and faults.needs(name) is Needs.NAMESPACES
+        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in _traits.of_agents()
         return super().refusal(name) or (f"{name} needs a local platform" if needs_local else "")
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:

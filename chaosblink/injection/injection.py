@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import faults
+from chaosblink import _traits, faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim
 from chaosblink.injection import _prompting, driver, guardian, journal
 from chaosblink.injection.driver import undo
@@ -61,12 +61,13 @@ def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None
     arm(place)
     try:
         fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
+        traits = _traits.for_timeline(entry.fault)
         with journal.exclusive(place):
             mark("fault", entry.label("injecting"))
             with _prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(place, status="injected", t0=effect.t0, proof=effect.proof)
-            mark("fault", entry.label("bitten") | {"proof": effect.proof}, at=effect.t0)
+            mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)
     except (PlatformError, Timeout) as error:
         journal.update(place, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, place)})") from None

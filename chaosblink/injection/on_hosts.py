@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from chaosblink import faults
+from chaosblink import _traits, faults
 from chaosblink.faults.effect import Fault, FaultError, Needs
 from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import _prompting
@@ -72,10 +72,10 @@ class HostsDriver(faults.Driver):
     def warnings(self) -> list[str]:
         """Return why any fault of this place is impossible for the stores.
 
-        A power-off needs only what other faults need, and the trial of a delay would load kernel modules.
+        A fault that needs a consent of its own is left out, because its trial may load kernel modules.
         """
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = [name for name in _all_kinds() if name not in (PowerOff.name, Delay.name)]
+        names = [name for name in _all_kinds() if not _traits.of(name).on_request]
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:

@@ -9,6 +9,8 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from chaosblink._traits import Traits
+
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.round_facts import RoundFacts
 
@@ -45,6 +47,25 @@ def omitted(promise: Mapping[str, Any]) -> dict[str, Any]:
     key = re.match(r"[\w.-]*(?:back|redundant)_within", promise["reason"])
     meant = {"on_hosts": promise.get("in_cluster"), "bound_key": key and key[0]}
     return {name: value for name, value in meant.items() if name not in promise}
+
+
+def traits_by_name(fault: str) -> Traits:
+    """Return the traits of a fault whose round has recorded none, as the name of one implied them."""
+    removes: Any = "other" if re.search("kill|stop|pause|isolate|power-off", fault) else ""
+    if re.search("delete|drain", fault):
+        removes = "pod"
+    elif fault in ("kill", "stop", "pause", "isolate", "power-off"):
+        removes = "server"
+    elif removes and fault.startswith("node"):
+        removes = "node"
+    return Traits(
+        removes=removes,
+        sudden=bool(re.search("kill|pause|isolate|power-off", fault)),
+        planned=fault == "switchover",
+        hangs="pause" in fault or "isolate" in fault,
+        freezes=fault == "pause",
+        silent=fault == "power-off",
+    )
 
 
 def facts_in(why: str) -> list[dict[str, Any]]:

@@ -49,7 +49,7 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > t0)
     errors = [((op.end - t0) / 1e6, op.said) for op in bad]
     sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(errors)]
-    remedies = list(_hung_clients(recorded) if course.fault == "power-off" else _open_connections(recorded, course))
+    remedies = list(_hung_clients(recorded) if course.traits.silent else _open_connections(recorded, course))
     sentences += [*remedies, *_states(recorded), *_files(recorded)]
     obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
     components = sorted({recorded.component, *hit_stores(recorded).values()})
@@ -116,14 +116,14 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
     led, followed, undone = course.leader_ms, course.followed_ms, course.undone_ms
     if led is None or followed is None or undone is None or undone - followed < _STUCK_MS:
         return
-    if not course.leader_was_hit or course.restarted or not ("pause" in course.fault or "isolate" in course.fault):
+    if not course.leader_was_hit or course.restarted or not course.traits.hangs:
         return
     since, until = (recorded.hit_at + ms * 1e6 for ms in (min(led, _STUCK_MS), undone))
     hung = {op.path for op in recorded.applications if op.start < since and op.end > until}
     if not (clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store)):
         return
     waited = f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for"
-    if course.fault.startswith("node"):
+    if course.traits.removes == "node":
         yield (
             f"{waited} the lost node. Give the clients a deadline for each query, because a proxy on that node "
             "cannot close its connections."

@@ -172,7 +172,7 @@ def _with_cause(spent: Spent, course: Course) -> Spent:
             return replace(spent, cause=wait.says, settings=list(wait.settings), limit=wait.limit)
     if wait_ahead := _outlasting(spent, course):
         return replace(spent, cause=wait_ahead.says, settings=list(wait_ahead.settings), limit=wait_ahead.limit)
-    if course.fault == "pause" and course.restarted and spent.end_ms <= (course.undone_ms or 0):
+    if course.traits.freezes and course.restarted and spent.end_ms <= (course.undone_ms or 0):
         return spent  # the freeze itself
     usual_ms = WORK_MS if course.planned and spent.stage == LEADER else BRIEF_MS
     return replace(spent, unexplained=spent.stage != FAULT and spent.ms >= usual_ms and spent.words != _RETURNING)

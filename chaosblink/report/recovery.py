@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import msgspec
 
+from chaosblink._traits import Traits
 from chaosblink.components import LEADING
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, Event, Operation, kind_of, store_of
 from chaosblink.instances import ENDPOINT
+from chaosblink.judgement._fault_traits import traits_of
 from chaosblink.judgement.checkers.clients import unused
 from chaosblink.judgement.checkers.failover import Failover, leadership, roles_under_fault
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
@@ -28,8 +29,6 @@ MEANINGS = {
 }
 BRIEF_MS = 1000.0
 """A stage of an outage that is shorter needs no explanation."""
-SUDDEN = re.compile("kill|pause|isolate|power-off")
-"""The faults that leave a leader no time to say goodbye, also as part of a fault's name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +116,8 @@ class Course:
     component: str = ""
     store: str = ""
     """The store that all this is about."""
+    traits: Traits = field(default_factory=Traits)
+    """Those of the first fault."""
 
 
 def course(recorded: Round, stages: Blame | None) -> Course:
@@ -138,10 +139,11 @@ def course(recorded: Round, stages: Blame | None) -> Course:
         waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])
     except msgspec.ValidationError:
         waits = ()
+    traits = traits_of(faults[0])
     return Course(
         faults=len(faults),
-        planned=fault == "switchover",
-        sudden=bool(SUDDEN.search(fault)),
+        planned=traits.planned,
+        sudden=traits.sudden,
         leader_was_hit=visible and old is not None and old.server in victims_of(recorded),
         restarted=old is not None and old.server == leader.who,
         leader_ms=leader.ms if visible else None,
@@ -155,6 +157,7 @@ def course(recorded: Round, stages: Blame | None) -> Course:
         leader=leader.who,
         component=recorded.led,
         store=recorded.store,
+        traits=traits,
     )
 
 

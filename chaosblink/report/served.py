@@ -8,6 +8,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST, OWN_LOAD
+from chaosblink.judgement._fault_traits import traits_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -21,8 +22,6 @@ from chaosblink.report.verdict_view import amount
 USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
 """The clients that stand for users, and their names in a table."""
 SLOW, FAILING = "stayed slow", "kept failing"
-AWAY = ("kill", "stop", "pause", "isolate", "power-off")
-"""The faults that take a server away."""
 PHASES = ("before", "during", "after")
 COLUMNS = {
     "per_second": ("Good ones", "a second"),
@@ -87,7 +86,10 @@ def _slowest_login_ms(recorded: Round) -> float | None:
 def _hit_a_majority(recorded: Round) -> bool:
     servers = {read.instance for read in recorded.final_reads if read.store == recorded.store}
     hit = {
-        name for bite in recorded.faults("bitten") if bite.data.get("fault") in AWAY for name in bite.data["victims"]
+        name
+        for bite in recorded.faults("bitten")
+        if traits_of(bite).removes == "server"
+        for name in bite.data["victims"]
     }
     return 2 * len(servers & hit) > len(servers)
 

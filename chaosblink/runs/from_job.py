@@ -9,10 +9,9 @@ from pathlib import Path
 
 import click
 
-from chaosblink import text_files
+from chaosblink import _traits, text_files
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.platforms.kubernetes.api import Api, connect
-from chaosblink.platforms.kubernetes.described import RIGHTS
 from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.names import GRANTED
 from chaosblink.platforms.platform_file import Parts
@@ -30,7 +29,7 @@ from chaosblink.terminal import is_verbose
 
 def rights(chosen: Experiment) -> list[str]:
     """Return a note for each further right that an experiment needs."""
-    return [f"(needs allow --also {RIGHTS[fault]})" for fault in sorted(chosen.faults) if fault in RIGHTS]
+    return [f"(needs allow --also {right})" for fault, right in _traits.rights().items() if fault in chosen.faults]
 
 
 def run(

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from chaosblink import components, faults
+from chaosblink import _traits, components, faults
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.injection.staged import NEEDS_LOCAL
 from chaosblink.instances import ENDPOINT, Service
@@ -33,7 +33,7 @@ class UnopenedCluster(FileTarget):
         from chaosblink.platforms.kubernetes import described  # a cluster's client is slow to import
 
         self.parts, self._refusal = parts, described.refusal
-        self._granted = list(described.RIGHTS.values() if granted is None else granted)
+        self._granted = list(_traits.rights().values() if granted is None else granted)
 
     def cannot(self, fault: str) -> str:
         return self._refusal(fault, self._granted)

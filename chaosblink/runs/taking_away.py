@@ -6,8 +6,9 @@ import os
 import threading
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
+from chaosblink import _traits
 from chaosblink.activities import detects_in_s, failing, inject_fault
 from chaosblink.components.other_servers import PREFIX
 from chaosblink.history import STILL_AWAY
@@ -22,18 +23,20 @@ from chaosblink.platforms.server_keys import ACCEPTED, GROUPS
 from chaosblink.probes import LONGEST_FAILOVER_S
 from chaosblink.schemas import did_you_mean
 
-Fault = Literal["kill", "pause", "isolate", "power-off"]
 ARGUMENTS: dict[str, dict[str, Any]] = {"kill": {"stays_down": True}}
 
 
 def take_away(
-    fault: Fault, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = TTL_S
+    fault: str, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = TTL_S
 ) -> list[dict[str, Any]]:
     """Kill, freeze, cut off or power off a `victim` or a `group` of the file until `revert`, and return the effects.
 
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """
     with failing():
+        if not _traits.of(fault).done:
+            able = [name for name, traits in _traits.of_engine().items() if traits.done]
+            raise PlatformError(f"take_away: fault takes {', '.join(able)}, not {fault!r}")
         target = open_target()
         chosen = members(target, group) if group else selectors.resolve(target, victim)
         if whole_machine:

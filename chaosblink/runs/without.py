@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any
 
-from chaosblink import components, methods, probes, scalars
+from chaosblink import _traits, components, methods, probes, scalars
 from chaosblink.components.other_servers import PREFIX, SERVERS, is_other
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import Instance, PlatformError
@@ -49,20 +49,10 @@ class Without(Experiment):
     """Its place in a run that takes several servers away in turn: `server 2 of 5`."""
 
 
-class _Way(NamedTuple):
-    fault: str
-    done: str
-    """What happens to the victim, in a sentence."""
-
-
-WAYS = {
-    "kill": _Way("kill", "killed"),
-    "freeze": _Way("pause", "frozen"),
-    "isolate": _Way("isolate", "cut off"),
-    "power-off": _Way("power-off", "powered off"),
-}
-TOGETHER = ("kill", "freeze", "power-off")
-"""The ways to take away several servers. A partition would also separate them from each other."""
+def _ways(together: bool = False) -> dict[str, str]:
+    """Return the faults that take a server away, or several `together`, by the end of their experiments' names."""
+    able = {name: each for name, each in _traits.of_engine().items() if each.done and not (together and each.splits)}
+    return {each.way or name: name for name, each in able.items()}
 
 
 def experiments(parts: Parts) -> dict[str, Experiment]:
@@ -74,8 +64,8 @@ def _of_file(parts: Parts) -> Iterator[Experiment]:
     place = "node" if parts.in_cluster else "machine"
     for kind in filter(is_other, parts):
         name = kind.removeprefix(PREFIX)
-        yield from (_made(parts, name, way, f"a server of {name}", victim=f"{kind}/any") for way in WAYS)
-    for way in TOGETHER:
+        yield from (_made(parts, name, way, f"a server of {name}", victim=f"{kind}/any") for way in _ways())
+    for way in _ways(together=True):
         for group in parts.content.get(GROUPS, {}):
             yield _made(parts, group, way, f"the group {group}", group=group)
         for store in (components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading):
@@ -88,7 +78,7 @@ def _of_file(parts: Parts) -> Iterator[Experiment]:
 def of_one_server(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
     subject, way = _split(name)
-    if not subject.startswith(f"{ONE}-") or way not in TOGETHER or parts.managed:
+    if not subject.startswith(f"{ONE}-") or way not in _ways(together=True) or parts.managed:
         return None
     return _made(parts, subject, way, subject.removeprefix(f"{ONE}-"))
 
@@ -108,7 +98,7 @@ def numbered(ordered: list[Experiment]) -> list[Experiment]:
 
 def _split(name: str) -> tuple[str, str]:
     """Return the subject and the way in an experiment's name; the way is empty if it has none."""
-    way = next((each for each in WAYS if name.endswith(f"-{each}")), "")
+    way = next((each for each in _ways() if name.endswith(f"-{each}")), "")
     return name.removesuffix(f"-{way}"), way
 
 
@@ -138,7 +128,7 @@ def _with_victims(chosen: Without, target: FileTarget) -> Experiment:
     else:
         may_stop = bool(victims) and all(taking_away.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
-    basic = ("isolate", "kill", "pause") if arguments["fault"] == "power-off" else (arguments["fault"],)
+    basic = _traits.of(arguments["fault"]).builds_on
     reasons = [refusal(target, each.name, one) for each in victims for one in basic if isinstance(target, HostsTarget)]
     why = next(filter(None, reasons), "")
     patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too
@@ -162,7 +152,8 @@ def _arguments(chosen: Experiment) -> dict[str, Any]:
 
 def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Experiment:
     name = f"{subject.replace('.', '-')}-{way}"  # with a dot, it would be taken for a file
-    (fault, done), description = WAYS[way], Description(parts.content)
+    fault, description = _ways()[way], Description(parts.content)
+    traits = _traits.of(fault)
     settings = [description.settings(each, name) for each in description.components or [SERVERS]]
     of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
     back_within = max(*(each.back_within for each in settings), *of_paths, 0)
@@ -170,7 +161,7 @@ def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Ex
     away_s = settings[0].hold_for or max(AWAY_S, back_within // 2)  # `describe` doubles a failure detector's timeout
     longest_s = max(away_s, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
     ttl = settings[0].ttl or min(longest_s, methods.LONGEST_TTL_S)
-    event, own = f"{whom} is {done}", {"back_within": back_within, "redundant_within": redundant_within}
+    event, own = f"{whom} is {traits.done}", {"back_within": back_within, "redundant_within": redundant_within}
     content: dict[str, Any] = {
         "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],
         "description": DESCRIPTION,
@@ -191,7 +182,7 @@ def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Ex
     extension(content).update(event=event, round_takes_s=away_s + 2 * back_within + redundant_within)
     parsed = experiment.parsed(Path(name), content)
     made = Without(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
-    made = replace(made, only_if_named=fault == "power-off")  # it needs a consent that `--all` never asked for
+    made = replace(made, only_if_named=traits.on_request)
     return replace(made, called=name, faults=frozenset([fault]), set_number=1, back_within_s=back_within)
 
 

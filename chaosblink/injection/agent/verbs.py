@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from chaosblink.faults import OF_AGENTS
+from chaosblink import _traits
 from chaosblink.faults.effect import FaultError, Victim, snapshot
 from chaosblink.injection import driver, journal
 from chaosblink.injection.agent.node import Node, Pod, Subject
@@ -58,7 +58,7 @@ class Verbs:
             "lifetimes": self.lifetimes,
             "undo": self.undo,
             "residue": self.residue,
-            **{name: partial(self.inject, name) for name in OF_AGENTS},
+            **{name: partial(self.inject, name) for name in _traits.of_agents()},
         }
 
     def lifetimes(self, body: Body) -> list[Body]:
@@ -149,7 +149,7 @@ class PodVerbs(Verbs):
                 with suppress(FaultError):  # the pod is gone, or the API is
                     self._seen[victim.place["uid"]] = self._verify(victim.place)
                 instance = self._pods.know(cast(Pod, self._known(victim.place)))
-                if body.get("fault") == "power-off":
+                if _traits.of(body.get("fault", "")).silent:
                     self._pods.rejoin(instance)
                 if self._pods.is_held(instance):
                     if self._pods.subject(instance).restarts > victim.place["restarts"]:

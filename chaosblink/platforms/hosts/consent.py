@@ -8,9 +8,10 @@ from collections.abc import Collection
 
 import click
 
+from chaosblink import _traits
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.platforms.place_keys import AFTER_START, CONTAINERS, MACHINES
+from chaosblink.platforms.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
 from chaosblink.platforms.server_keys import READY
 from chaosblink.state import write_private
 
@@ -19,17 +20,6 @@ BY_PLACE = {
     MACHINES: "To cut off a machine, all its programs lose the network, except for this ssh login and network disks.",
 }
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
-_BASIC = {"kill", "stop", "pause", "isolate", "switchover", "failover"}
-"""Every release has listed these kinds of fault, so a stored consent covers them without naming them."""
-_FURTHER = {
-    ("lag", "packet-loss"): "Some experiments drop a server's packets.",
-    ("full-disk", "slow-disk"): "Some fail or delay its disk writes with strace, as root, and may restart it.",
-}
-_ON_REQUEST = {
-    "power-off": "A power-off kills a server and cuts it off from all its clients, which may hang until it returns.",
-    "delay": "A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
-}
-"""These are listed and allowed only when a run needs them."""
 
 
 def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
@@ -38,7 +28,7 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
     servers, file = _servers_and_commands(target), target.state / "allowed.json"
-    needed = set() if target.parts.managed else set(kinds) - _BASIC
+    needed = set() if target.parts.managed else {kind for kind in kinds if not _traits.of(kind).basic} - {FAILOVER}
     stored = set(json.loads(file.read_text(encoding="utf-8"))) if file.exists() else set()
     if {*servers, *_lines(needed)} <= stored:
         return
@@ -48,14 +38,12 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     )
     click.echo(f"Runs with this file {faults}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
-    listed: set[str] = set()
-    if not target.parts.managed:
-        click.echo("\n".join(_FURTHER.values()))
-        listed.update(*_FURTHER)
+    usual = {} if target.parts.managed else _traits.of_engine()
+    listed = {kind for kind, traits in usual.items() if traits.consent and not traits.on_request}
+    _tell_of(listed)
     if others := sorted(needed - listed):
         click.echo(f"This run may also inject: {', '.join(others)}.")
-    for kind in sorted(needed & _ON_REQUEST.keys()):
-        click.echo(_ON_REQUEST[kind])
+        _tell_of(others)
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:
@@ -64,6 +52,11 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
         raise PlatformError("nothing was changed; --yes allows it")
     earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
     write_private(file, json.dumps(sorted({*earlier, *servers, *_lines(listed | needed)})).encode())
+
+
+def _tell_of(kinds: Collection[str]) -> None:
+    for text in sorted({_traits.of(kind).consent for kind in kinds} - {""}):
+        click.echo(text)
 
 
 def _servers_and_commands(target: HostsTarget) -> list[str]:

@@ -11,7 +11,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components
+from chaosblink import _traits, components
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.other_servers import is_other
 from chaosblink.components.signs import IN_FRONT
@@ -31,16 +31,6 @@ from chaosblink.platforms.place_keys import _files_in_pod
 from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
 
-BY_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk")
-RIGHTS = {
-    "pod-delete": "pod-delete",
-    "rolling-restart": "pod-delete",
-    "drain": "drain",
-    "switchover": "hand-over",
-    "power-off": "power-off",
-    "delay": "delay",
-}
-"""The other possible faults, and the value of `allow --also` that each one needs."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 KEEPS_DEAD_PODS = (
     "includes pods that are not ready, so it may keep sending clients to a dead server; "
@@ -225,10 +215,10 @@ def check(api: Api, parts: Parts) -> None:
 
 def refusal(fault: str, granted: list[str]) -> str:
     """Return why a fault is impossible on the platform of a file; empty if it is possible."""
-    if fault in BY_AGENTS or RIGHTS.get(fault) in granted:
+    if right := _traits.rights().get(fault):
+        return "" if right in granted else f"{fault} needs more rights: chaosblink allow --also {right}"
+    if fault in _traits.of_agents():
         return ""
-    if fault in RIGHTS:
-        return f"{fault} needs more rights: chaosblink allow --also {RIGHTS[fault]}"
     return f"{fault} needs a platform that BlinkChaos has deployed"
 
 

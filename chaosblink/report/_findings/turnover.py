@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -10,6 +9,7 @@ from typing import NamedTuple
 
 from chaosblink.components import LEADING
 from chaosblink.history import LOCUST, Event, Operation
+from chaosblink.judgement._fault_traits import traits_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.logins import PATH, logins
 from chaosblink.judgement.checkers.outage import outage_of
@@ -24,7 +24,6 @@ _UNDER_WAY_NS = 1_000_000_000
 """A login that began more than this time before a change was already stuck."""
 _UNSURE_NS = 200_000_000
 """The observer may see a change this much later than a proxy does."""
-_TAKES_AWAY = re.compile("kill|stop|pause|isolate|power-off|delete|drain")
 _RETURNED, _JOINED, _LEFT, _TOLD = "returned", "joined", "left", "was told to leave"
 _FOR_ARRIVAL = (
     "Check that a server gets requests only once it can serve all of them: its health check may pass too early."
@@ -110,12 +109,12 @@ def _changes(recorded: Round) -> Iterator[_Change]:
     answers: dict[str, list[Event]] = {}
     for event in (each for each in recorded.events if each.kind == "role"):
         answers.setdefault(str(event.data.get("instance")), []).append(event)
-    t0, victims, fault = recorded.hit_at, victims_of(recorded), str(recorded.faults("bitten")[0].data.get("fault"))
+    t0, victims, removes = recorded.hit_at, victims_of(recorded), traits_of(recorded.faults("bitten")[0]).removes
     for server, events in answers.items():
         yield from (each for each in _observed(server, events, t0, server in victims) if each.at >= t0)
-    for server in victims if _TAKES_AWAY.search(fault) else ():
+    for server in victims if removes else ():
         if not _led(recorded, server):
-            yield _Change(t0, server, _TOLD if re.search("delete|drain", fault) else _LEFT)
+            yield _Change(t0, server, _TOLD if removes == "pod" else _LEFT)
         if server not in answers and recorded.reverted:  # the observer does not ask every kind of server
             yield _Change(recorded.reverted, server, _RETURNED)
 

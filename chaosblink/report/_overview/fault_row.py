@@ -182,4 +182,4 @@ def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
 
 
 def _is_blip(one: RoundFigures) -> bool:
-    return one.recorded.experiment.endswith("-blip") and one.course.fault == "pause" and one.course.leader_was_hit
+    return one.recorded.experiment.endswith("-blip") and one.course.traits.freezes and one.course.leader_was_hit

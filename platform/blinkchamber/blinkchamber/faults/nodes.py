@@ -7,6 +7,7 @@ from typing import Any
 
 from blinkchamber.cluster.chart_names import WHOLE_NODE
 from blinkchamber.cluster.target import ReleaseTarget
+from chaosblink.faults import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places
@@ -61,6 +62,8 @@ class NodeFault(AgentFault):
 class NodeKill(NodeFault):
     """The node loses power."""
 
+    traits = Traits(removes="node", sudden=True)
+
     def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-kill", ttl, arguments)
 
@@ -68,12 +71,16 @@ class NodeKill(NodeFault):
 class NodePause(NodeFault):
     """The node freezes."""
 
+    traits = Traits(removes="node", sudden=True, hangs=True)
+
     def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-pause", ttl, arguments)
 
 
 class NodeIsolate(NodeFault):
     """The node is cut off."""
+
+    traits = Traits(removes="node", sudden=True, hangs=True)
 
     def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-isolate", ttl, arguments)

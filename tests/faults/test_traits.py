@@ -1,0 +1,41 @@
+"""A fault declares its traits, and other modules ask for those instead of its name."""
+
+import pytest
+
+from chaosblink import _traits, faults, plugins
+from chaosblink.faults.kill import Kill
+from chaosblink.history import Event
+from chaosblink.judgement._fault_traits import traits_of
+
+
+def bitten(**data):
+    return Event(1, "fault", {"event": "bitten", **data})
+
+
+@pytest.mark.parametrize("name", faults.names())
+def test_a_round_of_an_earlier_release_gets_the_same_traits_from_the_name(name):
+    assert traits_of(bitten(fault=name, **_traits.for_timeline(name))) == traits_of(bitten(fault=name))
+
+
+def test_recorded_traits_count_although_the_fault_is_not_installed():
+    assert traits_of(bitten(fault="unplug", traits={"sudden": True, "of_a_later_release": 1})).sudden
+    assert not traits_of(bitten(fault="soft-kill", traits={})).sudden
+
+
+@pytest.mark.parametrize("stored", [{}, {"traits": "sudden"}, {"traits": {"sudden": 3}}])
+def test_the_name_decides_without_readable_traits(stored):
+    assert traits_of(bitten(fault="rack-kill", **stored)).sudden
+    assert not traits_of(bitten(fault="unplug", **stored)).sudden
+
+
+def test_a_subclass_does_not_inherit_the_consent_to_its_base(monkeypatch):
+    assert _traits.of("kill").basic
+    monkeypatch.setattr(plugins, "load", lambda *_: type("Wipe", (Kill,), {}))
+    assert not _traits.of("kill").basic
+
+
+def test_agents_and_rights_cover_the_released_faults():
+    further = {"delay": "delay", "power-off": "power-off", "switchover": "hand-over"}
+    usual = {"full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk"}
+    assert set(_traits.of_agents()) == usual | set(further)
+    assert _traits.rights() == further | {"drain": "drain", "pod-delete": "pod-delete", "rolling-restart": "pod-delete"}
