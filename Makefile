@@ -71,7 +71,7 @@ packages-kind: ## What `packages` installs, and what a kind cluster needs
 packages-kind-only: ## Only what a kind cluster needs: with Docker, nothing
 	scripts/install-packages.sh --kind-only
 
-packages-hosts: ## What `packages` installs, and the SSH server, sudo and iptables that tests/hosts needs
+packages-hosts: ## What `packages` installs, and the SSH server, sudo and iptables that `test-hosts` needs
 	scripts/install-packages.sh iptables openssh-client openssh-server sudo
 
 packages-remove: ## Remove the packages that were installed here and that nothing else needs

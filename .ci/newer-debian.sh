@@ -19,4 +19,4 @@ read -ra packages < <(sed -n 's/^# Debian packages: prometheus/prometheus/p' pla
 "${apt[@]}" update
 (cd "$folder" && "${apt[@]}" download "${packages[@]}")
 for package in "$folder"/*.deb; do dpkg-deb --extract "$package" "$folder"; done
-PATH=$folder/usr/bin:$PATH .tox/tests/bin/pytest -q tests/chart/test_parameters.py -k monitoring
+PATH=$folder/usr/bin:$PATH .tox/tests/bin/pytest -q tests/blinkchamber/chart/test_parameters.py -k monitoring

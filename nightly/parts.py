@@ -164,7 +164,11 @@ def _is_default(each: Experiment) -> bool:
 _NO_SKIPS = "env CHAOSBLINK_NO_SKIPS="
 _WITH_PRODUCTS = _NO_SKIPS + ",".join(
     f"tests/{each}"
-    for each in ("clients", "injection", "platform", "report", "chart/test_alerts.py", "chart/test_helm.py")
+    for each in (
+        *("clients", "injection", "report", "blinkchamber/clients", "blinkchamber/running"),
+        *("products/identity/test_zitadel.py", "products/postgresql/test_path.py", "products/redis/test_path.py"),
+        *("blinkchamber/chart/test_alerts.py", "blinkchamber/chart/test_helm.py"),
+    )
 )
 _ROOT = ("root",)
 _PARTS = (
@@ -198,7 +202,7 @@ _PARTS = (
         "test-hosts",
         SUITE,
         "The tests on machines and in containers",
-        (f"{_NO_SKIPS}tests/hosts make test-hosts",),
+        (f"{_NO_SKIPS}tests/platforms/hosts,tests/products make test-hosts",),
         needs=("root", "dockerd", "docker-compose", "micromamba"),
     ),
     Experiments(

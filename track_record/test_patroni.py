@@ -12,7 +12,7 @@ import pytest
 
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.report import summary
-from tests.hosts import patroni_servers
+from tests.support.servers import patroni_servers
 
 pytestmark = pytest.mark.skipif(
     bool(patroni_servers.MISSING), reason="needs Debian's patroni, python3-etcd and etcd-server"

@@ -78,8 +78,8 @@ def test_deploy_umbrella_status_says_that_all_is_ready(target: Target) -> None:
 NOT_TRIED = {
     "scripts/create-kind-cluster.sh": "it created this cluster, and a second one cannot exist at the same time",
     "scripts/deploy-umbrella.sh install": "it installed this release, and a second one cannot exist at the same time",
-    "scripts/setup-mailu-secrets.sh": "the installation created them, and a second run changes none (tests/chart)",
-    "helm upgrade --set redis.master.replicaCount=5": "not tested by a procedure yet; tests/chart renders it",
+    "scripts/setup-mailu-secrets.sh": "the installation created them, and a second run changes none (chart tests)",
+    "helm upgrade --set redis.master.replicaCount=5": "not tested by a procedure yet; the chart's tests render it",
 }
 
 

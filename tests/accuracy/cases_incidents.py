@@ -5,7 +5,7 @@ The comment above a case names its source. `owner/repository#number` is an issue
 
 from chaosblink.components import https
 from tests.accuracy.declared_clusters import Sentinel, Vault
-from tests.accuracy.postgresql_clusters import Patroni, Repmgr
+from tests.support.servers.postgresql_clusters import Patroni, Repmgr
 
 _WATCHER = (
     "user watcher on >watches allchannels +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info"

@@ -1,6 +1,6 @@
 """Clusters under Patroni and repmgr. No case says what should happen: the kill decides."""
 
-from tests.accuracy.postgresql_clusters import HBA, Patroni, Repmgr
+from tests.support.servers.postgresql_clusters import HBA, Patroni, Repmgr
 
 ASYNCHRONOUS = {"dynamic": {"synchronous_mode": False}, "entry": {"may_lose": "5s"}}
 NOFAILOVER, NOSYNC = {"tags": {"nofailover": True}}, {"tags": {"nosync": True}}

@@ -1,11 +1,11 @@
-"""The cases of Sentinel and Vault. Their arguments are those of the classes in tests/hosts/declared_servers.py."""
+"""The cases of Sentinel and Vault. Their arguments are those of the classes in `declared_servers`."""
 
 from contextlib import contextmanager
 from functools import partial
 from types import SimpleNamespace
 
-from tests.accuracy.harness import Outcome, within
-from tests.hosts.declared_servers import SentinelSet, VaultCluster
+from tests.support.servers.declared_servers import SentinelSet, VaultCluster
+from tests.support.servers.outcome import Outcome, within
 
 TAKES_OVER_S, FOLLOWS_S = 45, 40
 

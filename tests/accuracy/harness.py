@@ -15,26 +15,16 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
-from chaosblink.waiting import Timeout, until
-from tests.hosts.support import CHAOSBLINK, written
+from tests.support.servers.outcome import Outcome
+from tests.support.user_commands import CHAOSBLINK, written
 
 SEED, SIDE_BY_SIDE = 1, 3
 RIGHT, WARNED = "right", "right, with a warning"
 FALSE_READY, FALSE_ALARM, WRONG_ANSWER, NOT_KNOWN = "false READY", "false alarm", "wrong answer", "not known"
 NOT_BUILT = "not built"
 SCORES = (RIGHT, WARNED, FALSE_READY, FALSE_ALARM, WRONG_ANSWER, NOT_KNOWN, NOT_BUILT)
-
-
-class Outcome(NamedTuple):
-    """What a real kill did. The test's own clients find that out, without BlinkChaos."""
-
-    successor: str = ""
-    """The server that confirmed a write afterwards, by its name in the output; empty if none did."""
-    harm: str = ""
-    """What else went wrong, such as a server that did not follow or rejoin."""
-    lost_writes: bool = False
 
 
 class Cluster(Protocol):
@@ -52,14 +42,6 @@ class Case(Protocol):
 
     def running(self, folder: Path, chance: random.Random) -> AbstractContextManager[Cluster]:
         """Start the servers, with harmless settings that `chance` picks."""
-
-
-def within(seconds, condition):
-    """Return the condition's first true value; None if the time runs out."""
-    try:
-        return until(condition, seconds, "it happens", every=1)
-    except Timeout:
-        return None
 
 
 def score(said, outcome, sound):

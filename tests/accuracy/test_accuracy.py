@@ -3,7 +3,7 @@
 import pytest
 
 from tests.accuracy import harness
-from tests.accuracy.harness import Outcome
+from tests.support.servers.outcome import Outcome
 
 LIMITS = {
     "Patroni 4: restore_command hangs on a stalled archive": harness.NOT_KNOWN,

@@ -25,7 +25,7 @@ from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, cut_off
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"
 DEAD, ALIVE = "127.0.0.2", "127.0.0.1"

@@ -21,9 +21,9 @@ from chaosblink.history import read_operations
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql.server import Pooler
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD
-from tests.clients.test_sweeper import succeed, writers
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
+from tests.support.clients.writers import succeed, writers
+from tests.support.servers.loopback import HERE, PASSWORD
 
 PATHS = [*workload.focus_paths("postgresql", 1), PathSpec("postgresql/patient", 500, 1000, 2)]
 PGBOUNCER = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")

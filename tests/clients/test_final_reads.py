@@ -20,7 +20,7 @@ from chaosblink.products.vault.server import HOST
 from chaosblink.products.vault.store import Vault
 from chaosblink.products.vault.writer import VaultRoute, folder
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD, start_redis
+from tests.support.servers.loopback import HERE, PASSWORD, start_redis
 
 IDS = ["a", "b", "c"]
 

@@ -22,7 +22,7 @@ from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.vault.writer import VaultPath, VaultRoute
 from chaosblink.waiting import until
 from loadtests import shapes
-from tests.clients import fake_identity
+from tests.support.servers import fake_identity
 
 HERE = "127.0.0.1"
 REPOSITORY = Path(__file__).parents[2]

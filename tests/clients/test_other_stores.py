@@ -13,8 +13,8 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance, PlatformError, Service
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE
-from tests.clients.test_patient import LAST_ANSWER_MS, succeed, write
+from tests.support.clients.patient import LAST_ANSWER_MS, succeed, write
+from tests.support.servers.loopback import HERE
 
 
 @pytest.fixture

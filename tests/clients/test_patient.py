@@ -14,42 +14,14 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import focus_paths, patient_paths
-from chaosblink.history import PATIENT, read_operations
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD
-
-LAST_ANSWER_MS = 200
-
-
-def write(spec, name, meanwhile, every_ms=20, last_answer_ms=LAST_ANSWER_MS):
-    """Return the operations of three connections; `meanwhile` runs in a thread and gets the counts so far."""
-
-    async def run():
-        path = PathSpec(name, every_ms, last_answer_ms, connections=3)
-        recorder, stopping = Recorder(Path(spec.folder), [name]), asyncio.Event()
-        writing = asyncio.create_task(
-            PatientProber(path, path_of(spec, path), recorder, "t").run(time.monotonic_ns(), stopping)
-        )
-        try:
-            await asyncio.to_thread(meanwhile, recorder.counts[name])
-        finally:
-            stopping.set()
-            await writing
-        recorder.flush()
-
-    asyncio.run(run())
-    assert not Path(spec.folder, "history.jsonl").exists()
-    return read_operations(Path(spec.folder, PATIENT))
-
-
-def succeed(counts):
-    had = counts["ok"]
-    until(lambda: counts["ok"] >= had + 6, 20, "six more writes", every=0.02)
+from tests.support.clients.patient import LAST_ANSWER_MS, succeed, write
+from tests.support.servers.loopback import HERE, PASSWORD
 
 
 @pytest.fixture

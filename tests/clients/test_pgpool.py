@@ -13,7 +13,7 @@ import time
 from collections import deque
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, nullcontext, suppress
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
@@ -26,10 +26,11 @@ from blinkchamber.locations import CHART
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, cut, parameters
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, cut
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD, Server
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
+from tests.support.clients.no_standby import direct, no_standby
+from tests.support.servers.loopback import HERE, PASSWORD, Server
 
 FILES = CHART / "files" / "pgpool"
 USERS = ("postgres", "zitadel", "chaos", "mail", "videoapp", "pgpool")
@@ -75,30 +76,6 @@ def settings(folder: Path, port: int, postgresql: Server) -> dict[str, str]:
         "PGPOOL_SILENT_TIMEOUT": "60",  # a server that only stalls must not restart PgPool
         "PATH": os.environ["PATH"],
     }
-
-
-@contextmanager
-def no_standby(postgresql: Server) -> Iterator[None]:
-    """Make commits wait, even after their client has left."""
-
-    def is_reloaded() -> bool:
-        with direct(postgresql) as new:
-            return new.execute("SHOW synchronous_standby_names").fetchone() == ("nobody",)
-
-    with direct(postgresql) as administrator:
-        administrator.execute("SET synchronous_commit = local")
-        administrator.execute("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")
-        administrator.execute("SELECT pg_reload_conf()")
-        until(is_reloaded, within=60, what="new sessions have the setting", every=0.02)
-        administrator.execute("CHECKPOINT")  # commits wait only once the checkpointer has read the setting
-        yield
-        administrator.execute("ALTER SYSTEM RESET synchronous_standby_names")
-        administrator.execute("SELECT pg_reload_conf()")
-
-
-def direct(server: Server) -> psycopg.Connection[Any]:
-    """A connection to PostgreSQL itself."""
-    return connect(**parameters(HERE, server.port, "chaos", "chaos", PASSWORD))
 
 
 through = direct

@@ -17,9 +17,9 @@ from chaosblink.instances import Instance, Service, entrances
 from chaosblink.platforms import _rotation, logs, platform_file
 from chaosblink.platforms.hosts import accounts
 from chaosblink.products.postgresql import check
-from tests.clients.conftest import HERE, PASSWORD
-from tests.hosts.support import written
-from tests.hosts.vault_servers import BAO, Vaults
+from tests.support.servers.loopback import HERE, PASSWORD
+from tests.support.servers.vault_servers import BAO, Vaults
+from tests.support.user_commands import written
 
 
 def store_with(folder, name, port, url="", **settings):

@@ -15,19 +15,18 @@ import psutil
 import pytest
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.companions.companion import Companion
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, parameters
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD
-from tests.clients.test_pgpool import no_standby
+from tests.support.clients.no_standby import no_standby
+from tests.support.clients.writers import WITHIN, succeed, writers
+from tests.support.servers.loopback import HERE, PASSWORD
 
 pytestmark = pytest.mark.long
 
-WITHIN = 60
 PATHS = [
     PathSpec("postgresql/persistent", 100, 500, connections=2),
     PathSpec("postgresql/fresh", 100, 500),
@@ -62,17 +61,6 @@ def sessions(administrator, condition="true"):
 
 def waiting(administrator):
     return sessions(administrator, "wait_event = 'SyncRep'")
-
-
-def writers(spec):
-    folder = Path(spec.folder)
-    command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "spec.json"))]
-    return Companion("writers", command, folder / "log")
-
-
-def succeed(clients, paths):
-    had = {path.path: clients.succeeded(path.path) for path in paths}
-    until(lambda: all(clients.succeeded(path) > had[path] + 2 for path in had), WITHIN, "every path works", 0.05)
 
 
 def test_abandoned_commits_are_cancelled_but_patient_and_foreign_ones_are_not(spec, postgresql, administrator):

@@ -16,7 +16,7 @@ from chaosblink.components.server import Answer, Call, Server
 from chaosblink.instances import Instance, Service
 from chaosblink.observer.watches import Watch
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 HERE = "127.0.0.1"
 connected = []

@@ -28,8 +28,8 @@ from chaosblink.products.postgresql.applications import sqlalchemy_client
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
-from tests.clients.conftest import _as_postgres
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
+from tests.support.servers.loopback import as_postgres
 
 LEADER, FOLLOWER, OTHER = "127.0.0.21", "127.0.0.22", "127.0.0.23"
 
@@ -71,18 +71,18 @@ def postgresql():
 
     def serve(name, addresses):
         settings = [f"--port={port}", f"--listen_addresses={addresses}", "--unix_socket_directories=", "--fsync=off"]
-        start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
+        start(stack, as_postgres(["postgres", "-D", folder / name, *settings]))
 
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder)
         initdb = ["initdb", "-D", folder / "a", "-U", "owner", "-A", "trust", "-N"]
-        subprocess.run(_as_postgres(initdb), check=True, cwd=folder)
+        subprocess.run(as_postgres(initdb), check=True, cwd=folder)
         with (folder / "a/pg_hba.conf").open("a") as rules:
             rules.write("host all,replication all 127.0.0.0/8 trust\n")
         serve("a", f"{LEADER},{OTHER}")
         until(lambda: sql(LEADER, "CREATE USER app"), 60, "the primary answers")
         copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "owner", "-RN", "-c", "fast"]
-        subprocess.run(_as_postgres(copy), check=True, cwd=folder)
+        subprocess.run(as_postgres(copy), check=True, cwd=folder)
         serve("b", FOLLOWER)
         until(lambda: sql(FOLLOWER, "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'"), 60, "it streams")
         yield sql, port, *described("postgresql", port, username="app", dbname="postgres")

@@ -15,7 +15,7 @@ from chaosblink.judgement.checkers import _readiness as in_a_round
 from chaosblink.platforms import platform_file
 from chaosblink.report._clusters import Clusters
 from chaosblink.report._readiness import Readiness
-from tests.hosts.support import written
+from tests.support.user_commands import written
 
 HOOK = [NotUnderstood("hook", "db1", "it may refuse"), NotUnderstood("hook", "db2", "it may refuse")]
 

@@ -12,8 +12,8 @@ import pytest
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.locations import ROOT
 from defects import catalog
-from tests.judgement.test_verdicts import PROMISES, _finding
-from tests.judgement.test_verdicts import gold as gold
+from tests.support.recordings.gold import PROMISES, _finding
+from tests.support.recordings.gold import gold as gold
 from tests.support.synthetic_breakage import BREAKAGES, Recording
 
 SOURCES = ("chaosblink", "platform/blinkchamber", "suites")

@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.injection import guardian
 from chaosblink.platforms import Instance
-from tests.faults import process_target
+from tests.support import process_target
 
 
 @pytest.fixture

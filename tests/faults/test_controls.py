@@ -11,7 +11,7 @@ from chaosblink import actions, activities, controls, probes
 from chaosblink.injection import driver
 from chaosblink.injection import journal as injection_journal
 from chaosblink.platforms import PlatformError
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
 CONTROL = {"name": "control", "provider": {"type": "python", "module": "chaosblink.controls"}}
 
@@ -25,7 +25,7 @@ def _experiment(steady: str = "is_steady", victim: str = "identity/any") -> dict
         "type": "probe",
         "name": "steady",
         "tolerance": True,
-        "provider": _provider("tests.faults.process_target", steady),
+        "provider": _provider("tests.support.process_target", steady),
     }
     return {
         "title": "an identity node is paused",
@@ -98,8 +98,8 @@ def test_the_control_undoes_what_rollbacks_leave(opened: ProcessTarget) -> None:
 @pytest.mark.parametrize(
     ("then", "status"),
     [
-        (_provider("tests.faults.process_target", "is_steady"), "completed"),
-        (_provider("tests.faults.process_target", "is_told_to_end"), "interrupted"),
+        (_provider("tests.support.process_target", "is_steady"), "completed"),
+        (_provider("tests.support.process_target", "is_told_to_end"), "interrupted"),
         (_provider("chaosblink.actions", "pause", victim="vault/leader"), "interrupted"),
     ],
     ids=["nothing", "SIGTERM", "a failed action"],

@@ -20,7 +20,7 @@ from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
 
 def _inject(target: ProcessTarget, fault: str, selector: str = "identity/any", ttl: float = 60) -> Effect:

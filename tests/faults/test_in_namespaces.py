@@ -33,8 +33,8 @@ from chaosblink.injection.injection import carry_out, inject
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
-from tests.faults.process_target import ProcessTarget
-from tests.hosts.support import is_silent, repeated
+from tests.support.process_target import ProcessTarget
+from tests.support.user_commands import is_silent, repeated
 
 PASSWORD = "of-this-test"
 

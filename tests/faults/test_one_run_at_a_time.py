@@ -23,13 +23,13 @@ from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.holding import HOLDER, holding
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
 RUN = """
 import os, sys, threading
 from pathlib import Path
 sys.path.insert(0, sys.argv[1])
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 with ProcessTarget(Path(sys.argv[2])).hold():
     print(os.environ["CHAOSBLINK_HOLDER"], flush=True)
     threading.Event().wait()
@@ -111,7 +111,7 @@ def test_a_fault_without_a_control_keeps_runs_away_until_it_is_undone(opened: Pr
 def test_a_killed_run_neither_keeps_nor_passes_on_its_lock(
     opened: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    arguments = [sys.executable, "-c", RUN, str(Path(__file__).parent), str(opened.state)]
+    arguments = [sys.executable, "-c", RUN, str(Path(__file__).parents[2]), str(opened.state)]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as run:
         assert run.stdout is not None
         monkeypatch.setenv(HOLDER, run.stdout.readline().strip())

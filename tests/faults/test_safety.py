@@ -20,7 +20,7 @@ from chaosblink.faults.pause import Pause
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import inject
 from chaosblink.waiting import until
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
 HEALED_WITHIN_S = 60.0
 """Healing takes a second on an idle machine, but a new process can need more than 15 s with both cores busy."""
@@ -28,7 +28,7 @@ RUN = """
 import sys, threading
 from pathlib import Path
 sys.path.insert(0, sys.argv[1])
-from tests.faults.process_target import ProcessTarget, guardian_of
+from tests.support.process_target import ProcessTarget, guardian_of
 from chaosblink.injection import guardian
 from chaosblink.injection.injection import inject
 target = ProcessTarget(Path(sys.argv[2]))
@@ -41,7 +41,7 @@ threading.Event().wait()
 
 def _run_and_kill(target: ProcessTarget, ttl: float) -> None:
     """Inject a pause from a separate run, then kill that run's whole process group."""
-    arguments = [sys.executable, "-c", RUN, str(Path(__file__).parent), str(target.state), str(ttl)]
+    arguments = [sys.executable, "-c", RUN, str(Path(__file__).parents[2]), str(target.state), str(ttl)]
     run = subprocess.Popen(arguments, stdout=subprocess.PIPE, start_new_session=True)
     assert run.stdout is not None
     with run.stdout as said:

@@ -31,8 +31,8 @@ from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, digest
 from chaosblink.state import write_private
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.injection.fake_engine import FakeEngine
+from tests.support.claims import free_port
+from tests.support.injection.fake_engine import FakeEngine
 
 NODE, TOKEN = "worker2", "the-run's-token"
 TREE = ["sh", "-c", "sleep 600 & sleep 600 & wait"]

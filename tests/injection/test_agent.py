@@ -22,12 +22,13 @@ from chaosblink.instances import Service
 from chaosblink.observer import agent_cpu
 from chaosblink.observer.processes import Process
 from chaosblink.observer.spec import AgentCpu
-from chaosblink.platforms import Instance, PlatformError, processes
+from chaosblink.platforms import PlatformError, processes
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME, Credentials, Reply, digest
 from chaosblink.state import write_private
 from chaosblink.waiting import until
+from tests.support.injection.agent import Cluster, Cuts
 
 
 def _states(pids: list[int]) -> set[str]:
@@ -104,25 +105,6 @@ def test_a_kill_is_closed_when_an_operator_replaces_the_pod(agent: Any, pods: An
         agent.stop()
         agent.start()
     assert journal.open_faults(agent.node) == []
-
-
-class Cuts:
-    """A partition that only records its calls, because these containers have no network of their own."""
-
-    def __init__(self) -> None:
-        self.asked: list[object] = []
-
-    def cut(self, _pid: int, _inbound: bool, _outbound: bool, spared: list[str] | None = None, **_ways: bool) -> None:
-        self.asked.append(spared)
-
-    def reached(self, _pid: int, _places: object) -> list[str]:
-        return []
-
-    def mend(self, _pid: int) -> None:
-        self.asked.append("mend")
-
-    def dropped(self, _pid: int) -> int | None:
-        return 1 if self.asked and self.asked[-1] != "mend" else None
 
 
 def test_a_partition_spares_the_runs_clients_only_when_it_says_so(
@@ -306,32 +288,6 @@ def test_the_observer_samples_cpu_through_agents(agent: Any, pods: Any, monkeypa
     pods.digest = ""
     agent.permission._digest = ""
     assert sampler.sample() == []  # a missing answer gives no sample instead of zero
-
-
-class Cluster:
-    """A minimal cluster target for faults."""
-
-    kind, name, options = "kubernetes", "agents-test", ""
-
-    def __init__(self, agent: Any, asked: dict[str, dict[str, str]], state: Path) -> None:
-        self._agent, self._asked, self.state = agent, asked, state
-
-    def instances(self, component: str | None = None) -> list[Instance]:
-        found = [Instance(name, "postgresql", n, "", 0, "worker2") for n, name in enumerate(sorted(self._asked))]
-        return [instance for instance in found if component in (None, instance.component)]
-
-    def cannot(self, _fault: str) -> str:
-        return ""
-
-    def lifetime(self, instance: Instance) -> str:
-        return instance.name
-
-    def agent(self, node: str) -> Any:
-        assert node == "worker2"
-        return self._agent.client()
-
-    def pod_reference(self, instance: Instance) -> dict[str, str]:
-        return self._asked[instance.name]
 
 
 @pytest.fixture

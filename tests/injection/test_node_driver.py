@@ -23,7 +23,7 @@ from chaosblink.injection.injection import inject
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 
 def _victims(driver: Any, **asked: str) -> list[dict[str, Any]]:

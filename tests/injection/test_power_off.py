@@ -14,13 +14,13 @@ from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.waiting import until
-from tests.hosts.support import call, enter_network, is_silent
-from tests.injection import test_held_down, test_partition
-from tests.injection.test_agent import Cluster
-from tests.injection.test_held_down import POD
-from tests.injection.test_partition import HERE, THERE
-
-pytestmark, pod, kubelet = test_partition.pytestmark, test_partition.pod, test_held_down.kubelet
+from tests.support.injection.agent import Cluster
+from tests.support.injection.kubelet import POD
+from tests.support.injection.kubelet import kubelet as kubelet
+from tests.support.injection.namespaces import HERE, THERE
+from tests.support.injection.namespaces import pod as pod
+from tests.support.injection.namespaces import pytestmark as pytestmark
+from tests.support.user_commands import call, enter_network, is_silent
 
 
 @pytest.fixture

@@ -3,8 +3,8 @@
 import pytest
 
 from chaosblink.judgement._unwell import UNWELL
-from tests.judgement.checkers.test_late_times import NORMAL, judged, promise
-from tests.judgement.checkers.test_service import PATH, recorded
+from tests.support.recordings.late_times import NORMAL, judged, promise
+from tests.support.recordings.service import PATH, recorded
 
 BACK, NONE_FAILS = promise("outage", 6000, "ms", paths=[PATH]), promise("steady", 0, "writes", paths=[PATH])
 SOUND, OUTAGE, FLAKY = [("ok", 30)], [("ok", 2), ("fail", 4), ("ok", 12)], [("fail", 0.1), ("ok", 1.9)] * 15

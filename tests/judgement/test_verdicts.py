@@ -14,12 +14,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import APPLICATIONS, Operation
-from chaosblink.judgement import promises as promise_file
-from chaosblink.judgement.checkers import checker
+from chaosblink.history import APPLICATIONS
 from chaosblink.judgement.checkers.finding import Checker, Finding
-from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import (
     Verdict,
     judge,
@@ -27,20 +23,15 @@ from chaosblink.judgement.verdicts import (
     read_verdicts,
     write_verdicts,
 )
-from tests.judgement.checkers.test_readiness import a_round, reading
 from tests.support import synthetic_run
+from tests.support.recordings.gold import PROMISES, _finding, _lean
+from tests.support.recordings.gold import gold as gold
+from tests.support.recordings.readiness import a_round, reading
 from tests.support.synthetic_breakage import BREAKAGES, Recording, break_folder
 from tests.support.synthetic_scenarios import IDENTITY, MS, POSTGRESQL, REDIS, SECOND, VAULT, Scenario
 
 EXPERIMENT = POSTGRESQL.name
 ON_DISK = {"missing-history", "empty-history", "garbled-history", "missing-final-reads", "missing-folder"}
-PROMISES = {promise.id: promise for promise in promise_file.load()}
-
-
-@pytest.fixture(scope="module")
-def gold() -> Recording:
-    """One good round of the PostgreSQL experiment in memory, thinned out for speed; copy before you break it."""
-    return _thin(_lean(synthetic_run.record(POSTGRESQL, 1, 1, 1_000 * SECOND)))
 
 
 @pytest.fixture(scope="module")
@@ -58,55 +49,12 @@ def run(tmp_path: Path, gold_run: Path) -> Path:
     return Path(shutil.copytree(gold_run, tmp_path / "run"))
 
 
-def _lean(recording: Recording) -> Recording:
-    """Without CPU samples, which no checker reads."""
-    recording.events = [event for event in recording.events if event.kind != "cpu"]
-    return recording
-
-
-def _thin(recording: Recording) -> Recording:
-    """Every fifth operation of the 10 ms path, every fourth of the bystanders', as if that were their interval."""
-    shares = {"postgresql/fresh": 1, "login": 1, "postgresql/persistent": 5}
-    kept: list[Operation] = []
-    for path, settings in recording.round["paths"].items():
-        share = shares.get(path, 4)
-        settings["interval_ms"] *= share
-        kept += [op for op in recording.operations if op.path == path][::share]
-    recording.operations = sorted(kept, key=lambda op: op.end)
-    ids = {op.id for op in kept}
-    recording.reads = [replace(read, ids=[each for each in read.ids if each in ids]) for read in recording.reads]
-    return recording
-
-
 def _plan(run: Path, rounds: list[int], **more: Any) -> None:
     planned = [
         {"experiment": EXPERIMENT, "round": n, "folder": f"{EXPERIMENT}/round-{n:02d}", "command": f"again {n}"}
         for n in rounds
     ]
     (run / "plan.json").write_text(json.dumps({"seed": 1, "rounds": planned} | more))
-
-
-def _in_memory(recording: Recording) -> Round:
-    events = sorted(recording.events, key=lambda event: event.at)
-    return Round(
-        recording.scenario.name,
-        1,
-        Path("r"),
-        recording.round,
-        recording.operations,
-        events,
-        list(recording.reads),
-        applications=recording.applications,
-        sessions=recording.sessions,
-        metrics=synthetic_run.metrics(recording),
-        transfers=synthetic_run.transfers(recording),
-    )
-
-
-def _finding(recording: Recording, promise: Promise) -> Finding:
-    finding = checker(promise.checker).check(_in_memory(recording), promise.bound, **promise.arguments)
-    assert isinstance(finding, Finding)
-    return finding
 
 
 def _one(verdicts: list[Verdict], promise: str) -> Verdict:

@@ -1,6 +1,5 @@
 """The user's command runs once, with the user's terminal and environment, whatever happens to the run."""
 
-import json
 import os
 import signal
 import subprocess
@@ -12,36 +11,18 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.environment import MAILBOX
 from chaosblink.instances import PlatformError
-from chaosblink.maintenance import command, definition, mailbox, output
+from chaosblink.maintenance import command, definition, output
 from chaosblink.runs import resolver
 from chaosblink.runs.options import Options
 from chaosblink.waiting import until
+from tests.support.recordings.maintenance import RUN, sent
 
-RUN = """
-import signal, sys
-from pathlib import Path
-from chaosblink import environment
-from chaosblink.maintenance.command import Command
-from chaosblink.waiting import until
-
-signal.signal(signal.SIGINT, signal.default_int_handler)
-environment.isolate()
-beside = Command(["sh", "-c", sys.argv[1]], Path())
-with beside.when_ready(lambda text: Path("said").write_text(text)):
-    Path("ready").touch()
-    until(lambda: beside.failure is not None or Path("fail").exists(), 60, "the command ends")
-    assert beside.failure is not None
-"""
 WAITS = "echo once >>starts; until [ -e go-on ]; do sleep 0.1; done; "
 
 
 def started(folder, script, **options):
     options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **options}
     return subprocess.Popen([sys.executable, "-c", RUN, script], cwd=folder, start_new_session=True, **options)
-
-
-def sent(folder, key):
-    return [each[key] for each in map(json.loads, (folder / mailbox.MESSAGES).read_text().splitlines()) if key in each]
 
 
 def test_the_command_has_the_users_input_streams_and_variables(tmp_path):

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from chaosblink.waiting import until
-from tests.maintenance.test_command import RUN, sent
+from tests.support.recordings.maintenance import RUN, sent
 
 
 class Window:

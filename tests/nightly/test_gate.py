@@ -13,9 +13,9 @@ from chaosblink.runs import experiment
 from nightly import nights, page, parts, results, steps
 from nightly.parts import CHAOSBLINK, Experiments, Size
 from nightly.rules import Rule
-from tests.nightly.test_night import latest, night
-from tests.signoff.test_commands import _quick_reports, call, edit  # noqa: F401
 from tests.support import synthetic_run
+from tests.support.nights import latest, night
+from tests.support.signoff.runs import _quick_reports, call, edit  # noqa: F401
 
 KILL = "vault-leader-kill"
 OUTAGE = f"{KILL}/vault-writes-back"

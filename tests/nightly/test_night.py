@@ -10,14 +10,13 @@ import subprocess
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
 from chaosblink import version
 from chaosblink.signoff.files import SIGNATURE
 from chaosblink.waiting import until
 from nightly import nights, steps
-from nightly.__main__ import main
 from nightly.parts import PARTS, Experiments, Part, Step
+from tests.support.nights import latest, night
 
 INTERRUPT_ONCE = (
     "[ -e seen ] || { touch seen; trap 'touch cleaned; exit 130' INT; kill -TERM $PPID; "
@@ -38,14 +37,6 @@ def scripts(monkeypatch):
 
     replace(*["true"] * 4)
     return replace
-
-
-def night(home, *words):
-    return CliRunner().invoke(main, ["--folder", str(home), *words], catch_exceptions=False)
-
-
-def latest(home, file="index.html"):
-    return (nights.every(home)[0].folder / file).read_text()
 
 
 def ran(home):

@@ -9,9 +9,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink.certificates import builder, private_pem
-from tests.hosts.patroni_servers import MISSING
-from tests.hosts.postgresql_servers import on_loopback
-from tests.hosts.rule_checks import Rules
+from tests.support.rule_checks import Rules
+from tests.support.servers.patroni_servers import MISSING
+from tests.support.servers.postgresql_servers import on_loopback
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif("postgres" in MISSING, reason="needs PostgreSQL")]
 KEYS = {name: ec.generate_private_key(ec.SECP256R1()) for name in ("ca", "server")}

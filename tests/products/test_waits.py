@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import waits
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
 
 REPMGR = "node_id=1\nfailover='automatic'\n#reconnect_attempts=1\nreconnect_interval = '5'\n"
 PGPOOL = {"health_check_period": "30s", "health_check_max_retries": "0", "health_check_retry_delay": "1s"}

@@ -172,7 +172,9 @@ def test_a_job_may_not_skip_the_tests_of_its_products(job: str, needs_a_product:
     assert any(map((ROOT / needs_a_product).is_relative_to, paths))
 
 
-@pytest.mark.parametrize(("required", "outcome"), [("tests/platforms/described", "error"), ("tests/chart", "skipped")])
+@pytest.mark.parametrize(
+    ("required", "outcome"), [("tests/platforms/described", "error"), ("tests/blinkchamber/chart", "skipped")]
+)
 @pytest.mark.long
 def test_the_tests_of_cloudnativepg_fail_without_it_where_they_are_required(
     tmp_path: Path, required: str, outcome: str
@@ -193,7 +195,10 @@ def test_the_nightly_runs_the_long_tests_of_every_file() -> None:
     left = set(ROOT.glob("tests/**/test_*.py"))
     for name in ("tests-long", "tests-hosts"):
         for words in re.findall(r"pytest (.+) -m long ", tox[f"testenv:{name}"]["commands"]):
-            chosen, *ignored = (set((ROOT / folder).rglob("test_*.py")) for folder in words.split(" --ignore="))
+            chosen, *ignored = (
+                {file for folder in folders.split() for file in (ROOT / folder).rglob("test_*.py")}
+                for folders in words.split(" --ignore=")
+            )
             left -= chosen.difference(*ignored)
     assert left == set()
 

@@ -9,7 +9,7 @@ from chaosblink.history import STATES, Event, FinalRead
 from chaosblink.report import answers
 from chaosblink.report._findings.diagnosis import diagnose
 from chaosblink.report.figures import figures
-from tests.report.test_evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
+from tests.support.recordings.evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
 from tests.support.synthetic_history import SECOND, T0, a_round
 
 STORE = "postgresql/persistent"

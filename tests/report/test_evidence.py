@@ -7,41 +7,18 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.components.advice import Failure
-from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
+from chaosblink.history import STATES, Event, WallClock, write_lines
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.report._overview.fault_row import about_disk, about_lag
 from chaosblink.report.figures import figures
 from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.runs import evidence
-from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role
+from tests.support.recordings.evidence import BEFORE, CLOCK, FAILOVER, NEW, OLD, ORDERS, SETTINGS, losing, says, write
+from tests.support.synthetic_history import SECOND, T0, a_round, around
 
-OLD, NEW = "postgresql-0", "postgresql-1"
-CLOCK = {"wall": "2030-01-01T13:00:00+01:00", "monotonic_ns": T0}
-SETTINGS = {"postgresql": {"replication": "asynchronous", "synchronous_standby_names": "empty"}}
-ORDERS = "http-orders/write"
-
-
-def says(server, what, start, end):
-    answers = [role(1000 * second + 5, server, what) for second in range(start, end)]
-    return [replace(each, data=each.data | {"down": not what}) for each in answers]
-
-
-BEFORE = [*says(OLD, "primary", -2, 0), *says(OLD, "", 0, 20), *says(NEW, "standby", -2, 5)]
-FAILOVER = [*BEFORE, *says(NEW, "primary", 5, 40), *says(OLD, "standby", 25, 40)]
 RETURNS = [*FAILOVER, *says(OLD, "primary", 20, 25)]
 TAKES_BACK = [*BEFORE, *says(NEW, "primary", 5, 20), *says(NEW, "standby", 20, 40), *says(OLD, "primary", 21, 40)]
-
-
-def write(second, server="", path="postgresql/persistent"):
-    end = T0 + int(second * SECOND)
-    return Operation(path, "insert", f"{path}@{second}", end - MS, end - MS, end, "ok", server=server)
-
-
-def losing(writes, events, **settings):
-    stores = {op.path.partition("/")[0] for op in writes}
-    reads = [FinalRead(store, NEW, "primary", 9, []) for store in stores]
-    return a_round(writes, events, reads, **CLOCK, **settings)
 
 
 def told(recorded, stores="all", verdict="fail"):

@@ -23,9 +23,9 @@ from chaosblink.report.earlier import take
 from chaosblink.report.figures import figures, measure_run
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.terminal import markdown
-from tests.report.test_evidence import SETTINGS
-from tests.report.test_red_run import FAULT, printed
-from tests.report.test_served import after_a_kill
+from tests.support.recordings.evidence import SETTINGS
+from tests.support.recordings.red_run import FAULT, printed
+from tests.support.recordings.served import after_a_kill
 from tests.support.rendered_page import read
 from tests.support.synthetic_history import SECOND, T0, a_round, around
 from tests.support.synthetic_run import build

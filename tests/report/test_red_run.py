@@ -1,11 +1,9 @@
 """A failure says what happened, why, and what to do; the table shows what people felt."""
 
-import io
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from rich.console import Console
 
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
 from chaosblink.report import answers
@@ -13,25 +11,12 @@ from chaosblink.report._console import RunBar
 from chaosblink.report._findings.diagnosis import diagnose
 from chaosblink.report.answers import Answer
 from chaosblink.report.figures import figures
-from chaosblink.report.summary import Broken, Fault, Summary
-from chaosblink.report.terminal import print_summary
-from tests.report.test_evidence import FAILOVER, OLD, SETTINGS, losing, write
-from tests.report.test_served import a_round, after_a_kill
+from chaosblink.report.summary import Broken
+from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
+from tests.support.recordings.red_run import LOGINS, printed
+from tests.support.recordings.served import a_round, after_a_kill
 
 AN_ID = "78c680-postgresql-fresh-000045"
-WRITES = Answer("up to 4 s", "6 s", "pass", {"promised": 6000, "judged": 4000}, figure="4 s", limit="6 s")
-LOGINS = Answer(
-    "none", "6 s", "pass", {"promised": 6000, "judged": 0, "down": 0, "never_back": 0, "slowest": 300}, limit="6 s"
-)
-DATA = Answer("none", "none", "pass")
-FAULT = Fault("cut", "The master of a Redis set hands over", "pass", 9, 9, 1, WRITES, LOGINS, DATA, [])
-
-
-def printed(**changes):
-    told = io.StringIO()
-    summary = Summary("BROKEN", "", 0, 0, 1, 0, "1 s", "local", "abc", "", [replace(FAULT, **changes)], [], {})
-    print_summary(summary, Console(file=told, width=80))
-    return [line.rstrip() for line in told.getvalue().splitlines()]
 
 
 def failed(checker, why="", figure=1, bound=0, **arguments):

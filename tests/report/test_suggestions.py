@@ -14,11 +14,11 @@ from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.verdicts import judge_experiment
 from chaosblink.report import circumstances, known
 from chaosblink.report.outcome import decide
-from tests.judgement.checkers.test_late_times import BACK, EXPERIMENT, NONE_LOST, NORMAL
-from tests.judgement.checkers.test_late_times import recorded as with_outage
-from tests.judgement.checkers.test_service import recorded, slowed
-from tests.platforms.described.test_experiments import promised
-from tests.platforms.described.test_file import SHOP
+from tests.support.described.promises import promised
+from tests.support.described.shop_file import SHOP
+from tests.support.recordings.late_times import BACK, EXPERIMENT, NONE_LOST, NORMAL
+from tests.support.recordings.late_times import recorded as with_outage
+from tests.support.recordings.service import recorded, slowed
 from tests.support.synthetic_history import SECOND, T0, a_round, history
 
 KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"

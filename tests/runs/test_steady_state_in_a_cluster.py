@@ -12,8 +12,8 @@ from chaoslib.run import EventHandlerRegistry
 
 from chaosblink import controls
 from chaosblink.runs import experiment
-from tests.platforms.kubernetes import fake_api
-from tests.platforms.kubernetes.fake_api import CONTEXT, FakeApi
+from tests.support.kubernetes import fake_api
+from tests.support.kubernetes.fake_api import CONTEXT, FakeApi
 
 NODES, PODS = "/api/v1/nodes", "/api/v1/namespaces/blinkchamber/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/identity/deployments"

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import subprocess
 import weakref
 from contextlib import nullcontext
 from dataclasses import replace
@@ -16,75 +15,21 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import rounds
 from chaosblink.report import circumstances, highest_load, known, signing
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
 from tests.support.rendered_page import read
+from tests.support.signoff.runs import EXPERIMENT, MARKUP, SIGNER, call, edit
+from tests.support.signoff.runs import _quick_reports as _quick_reports
+from tests.support.signoff.runs import keys as keys
+from tests.support.signoff.runs import originals as originals
+from tests.support.signoff.runs import runs as runs
 from tests.support.synthetic_run import build
 
-EXPERIMENT = "vault-leader-kill"
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"
-SIGNER, MARKUP = "release@example.org", "<script>alert(1)</script>"
 STAND_IN = "Identity server: a stand-in, not ZITADEL. The chart is ours, not the owner's."
-
-
-def call(code, *arguments):
-    done = CliRunner().invoke(main, [*map(str, arguments)])
-    assert done.exit_code == code, done.output
-    assert "unforeseen" not in done.output
-    return " ".join(done.output.split())
-
-
-def edit(file, change):
-    content = json.loads(file.read_text())
-    change(content)
-    file.write_text(json.dumps(content))
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _quick_reports(tmp_path_factory):
-    """Skip the large charts and parse equal promises once: both take most of the time, and have their own tests."""
-    parse, parsed = promises.read, {}
-
-    def read_once(path):
-        if (content := path.read_bytes()) not in parsed:
-            parsed[content] = parse(path)
-        return parsed[content]
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(promises, "read", read_once)
-        patch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
-        patch.setattr("blinkchamber.load.svg._svg", lambda *_: "")
-        patch.setattr("tempfile.tempdir", str(tmp_path_factory.mktemp("temporary")))
-        patch.delenv("SSH_AUTH_SOCK", raising=False)
-        yield
-
-
-@pytest.fixture(scope="module")
-def keys(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("keys")
-    for name in ("own", "other"):
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", SIGNER, "-f", folder / name], check=True)
-    (folder / "allowed").write_text(f"{SIGNER} {(folder / 'own.pub').read_text()}")
-    return folder
-
-
-@pytest.fixture(scope="module")
-def originals(tmp_path_factory, keys):
-    folder = tmp_path_factory.mktemp("originals")
-    call(0, "sign", build(folder / "signed", [EXPERIMENT], 1), "--key", keys / "own")
-    for name, broken in (("later", None), ("broken", "slow")):
-        build(folder / name, [EXPERIMENT], 1, broken, seed=2)
-        edit(folder / name / "run.json", lambda facts: facts.update(wall="2026-11-25T03:00:00+00:00"))
-    return folder
-
-
-@pytest.fixture
-def runs(originals, tmp_path):
-    return shutil.copytree(originals, tmp_path / "runs")
 
 
 def test_a_signed_run_verifies_anywhere_and_shows_its_decision(runs, keys):

@@ -8,7 +8,7 @@ from chaosblink.report.comparison_view import lines
 from chaosblink.signoff import _gate
 from chaosblink.signoff.comparison import WORSE, compare
 from chaosblink.signoff.snapshot import Experiment, Figure
-from tests.signoff.test_comparison import SLOW, SOUND, run
+from tests.support.signoff.figures import SLOW, SOUND, run
 
 
 def with_tests(*keys, verdict="pass"):

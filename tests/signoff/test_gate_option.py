@@ -9,9 +9,9 @@ from chaosblink.report import circumstances, earlier, signing
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
-from tests.signoff.test_commands import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
-from tests.signoff.test_comparison import SOUND
-from tests.signoff.test_comparison import run as figures
+from tests.support.signoff.figures import SOUND
+from tests.support.signoff.figures import run as figures
+from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
 from tests.support.synthetic_run import build
 
 

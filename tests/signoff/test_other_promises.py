@@ -7,10 +7,10 @@ import pytest
 import yaml
 
 from chaosblink.judgement import promises
-from tests.signoff.test_commands import EXPERIMENT, _quick_reports, call  # noqa: F401
-from tests.signoff.test_commands import keys as keys
-from tests.signoff.test_commands import originals as originals
-from tests.signoff.test_commands import runs as runs
+from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call  # noqa: F401
+from tests.support.signoff.runs import keys as keys
+from tests.support.signoff.runs import originals as originals
+from tests.support.signoff.runs import runs as runs
 
 
 def only(run, promise, **changes):

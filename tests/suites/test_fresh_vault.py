@@ -11,7 +11,7 @@ from blinkchamber.conformance import fresh_vault
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
-from tests.chart.conftest import has_helm as has_helm
+from tests.support.chart.objects import has_helm as has_helm
 
 
 class Secrets:

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from chaosblink.cli import _conformance, main
 from chaosblink.components.conformance import apply_rules
 from chaosblink.waiting import until
-from tests.hosts.support import written
+from tests.support.user_commands import written
 
 
 class Rules:

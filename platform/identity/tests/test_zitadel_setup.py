@@ -25,7 +25,9 @@ from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 
 # By path, because `tests` is this folder's name here.
-Administration = runpy.run_path(str(Path(__file__).parents[3] / "tests/clients/fake_zitadel.py"))["Administration"]
+Administration = runpy.run_path(str(Path(__file__).parents[3] / "tests/support/servers/fake_zitadel.py"))[
+    "Administration"
+]
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ import base64
 from collections.abc import Callable
 from copy import deepcopy
 from functools import cache
-from typing import Any
 
 import pytest
 from kubernetes import client
@@ -16,12 +15,10 @@ from blinkchamber.chart.helm_syntax import of_set
 from blinkchamber.cluster.release import NAMESPACE, RELEASE
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
-from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
-from tests.chart.kept import Kept
-
-Objects = list[dict[str, Any]]
-Render = Callable[[str], Objects]
+from tests.support.chart.kept import Kept
+from tests.support.chart.objects import Objects
+from tests.support.chart.objects import has_helm as has_helm
 
 CA = base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()
 
@@ -38,15 +35,6 @@ VARIANTS = {
     "ZITADEL": "zitadel.program=/opt/zitadel",
     "by hand": "vault.setup.enabled=false,network.policies=false,scheduling.separateNodes=false",
 }
-
-
-@pytest.fixture(scope="session")
-def has_helm() -> None:
-    """Skip a test that needs the program `helm` where there is none."""
-    try:
-        helm.program()
-    except PlatformError as missing:
-        pytest.skip(str(missing))
 
 
 @pytest.fixture(scope="session")
@@ -69,42 +57,6 @@ def objects(request: pytest.FixtureRequest, render: Callable[[str], Objects]) ->
     """Every object, for each variant of the values in turn."""
     found = render(request.param)
     assert found
-    return found
-
-
-def of_kind(objects: Objects, *kinds: str) -> Objects:
-    """The objects of these kinds; at least one."""
-    found = [item for item in objects if item["kind"] in kinds]
-    assert found, f"no {kinds}"
-    return found
-
-
-def pod_templates(objects: Objects) -> dict[str, dict[str, Any]]:
-    """Workload name -> pod (metadata and spec), of every workload, Job, CronJob and test pod."""
-    found = {}
-    for item in objects:
-        spec = item.get("spec", {}).get("jobTemplate", item).get("spec", {})
-        if "template" in spec:
-            found[item["metadata"]["name"]] = spec["template"]
-    found |= {item["metadata"]["name"]: item for item in objects if item["kind"] == "Pod"}
-    assert found
-    return found
-
-
-def container(pod: dict[str, Any]) -> dict[str, Any]:
-    """The one container of a pod."""
-    (only,) = pod["spec"]["containers"]
-    return only
-
-
-def env(pod: dict[str, Any]) -> dict[str, str]:
-    """Variables of the pod's container that have a value in the chart."""
-    return {entry["name"]: entry["value"] for entry in container(pod)["env"] if "value" in entry}
-
-
-def named(objects: Objects, kind: str, name: str) -> dict[str, Any]:
-    """The one object of this kind and name."""
-    (found,) = [item for item in of_kind(objects, kind) if item["metadata"]["name"] == name]
     return found
 
 

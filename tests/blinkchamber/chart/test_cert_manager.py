@@ -10,8 +10,8 @@ from blinkchamber.cluster import cert_manager, generated
 from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms.kubernetes.api import Api
-from tests.chart.conftest import Objects, Render, named, of_kind
-from tests.chart.kept import Kept
+from tests.support.chart.kept import Kept
+from tests.support.chart.objects import Objects, Render, named, of_kind
 
 MODELS = {"Certificate": Certificate, "Issuer": Issuer}
 ONE = (

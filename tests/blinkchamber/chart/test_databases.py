@@ -10,7 +10,7 @@ import pytest
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
-from tests.chart.conftest import Render, pod_templates
+from tests.support.chart.objects import Render, pod_templates
 
 ADDED = "postgresql-ha.databases={mail,videoapp,notes}"
 

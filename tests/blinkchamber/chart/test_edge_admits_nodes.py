@@ -19,8 +19,8 @@ import pytest
 
 from blinkchamber.local.certificates import Authority
 from chaosblink.waiting import until
-from tests.chart.ports import reserved_port
-from tests.chart.running_edge import running_edge
+from tests.support.chart.ports import reserved_port
+from tests.support.chart.running_edge import running_edge
 
 FIRST, SECOND = "127.77.4.1", "127.77.4.2"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/identity/endpointslices?labelSelector=a=b"

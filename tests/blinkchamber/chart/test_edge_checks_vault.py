@@ -14,9 +14,9 @@ import httpx
 import pytest
 
 from chaosblink.waiting import until
-from tests.chart.running_edge import running_edge
-from tests.chart.test_edge_login import Server
-from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.support.chart.login_server import Server
+from tests.support.chart.running_edge import running_edge
+from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
 
 NODES = {"vault-0": "127.77.4.1", "vault-1": "127.77.4.2"}
 PATIENT_HAPROXY = """#!/bin/sh

@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 import pytest
 
 from chaosblink.waiting import until
-from tests.chart.running_edge import FILES, running_edge
+from tests.support.chart.running_edge import FILES, running_edge
 
 FIRST, SECOND, SENTINELS = "127.77.1.1", "127.77.1.2", ("127.77.1.3", "127.77.1.4", "127.77.1.5")
 FOLLOWS_S = 1.0

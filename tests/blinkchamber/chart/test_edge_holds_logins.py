@@ -19,8 +19,8 @@ import pytest
 
 from blinkchamber.locations import CHART
 from chaosblink.waiting import until
-from tests.chart.running_edge import running_edge
-from tests.chart.test_edge_login import Server
+from tests.support.chart.login_server import Server
+from tests.support.chart.running_edge import running_edge
 
 HERE = "127.77.6.1"
 

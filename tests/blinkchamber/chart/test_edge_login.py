@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import http.server
-import socketserver
 import ssl
 import threading
 from collections.abc import Iterator
@@ -13,19 +12,11 @@ import httpx
 import pytest
 
 from chaosblink.waiting import until
-from tests.chart.running_edge import running_edge
-from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.support.chart.login_server import Server
+from tests.support.chart.running_edge import running_edge
+from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
 
 PLACES = {"identity": ("127.77.3.1", 8080), "login": ("127.77.3.2", 3000), "videoapp": ("127.77.3.3", 8082)}
-
-
-class Server(socketserver.ThreadingTCPServer):
-    """Unlike `HTTPServer`, it starts without a DNS lookup."""
-
-    allow_reuse_address = daemon_threads = True
-
-    def handle_error(self, *_: object) -> None:
-        """The edge's checks do not wait for the answer's body."""
 
 
 @pytest.fixture

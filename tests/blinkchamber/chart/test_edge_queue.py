@@ -15,7 +15,7 @@ import httpx
 import pytest
 
 from chaosblink.waiting import until
-from tests.chart.running_edge import running_edge
+from tests.support.chart.running_edge import running_edge
 
 PGPOOL, OTHER = "127.77.2.1", "127.77.2.2"
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")

@@ -12,7 +12,7 @@ import pytest
 
 from blinkchamber.locations import CHART
 from chaosblink.waiting import until
-from tests.chart.running_edge import running_edge
+from tests.support.chart.running_edge import running_edge
 
 HERE = "127.77.6.1"
 

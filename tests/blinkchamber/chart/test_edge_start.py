@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from chaosblink.waiting import until
-from tests.chart.ports import reserved_port
-from tests.chart.running_edge import running_edge
+from tests.support.chart.ports import reserved_port
+from tests.support.chart.running_edge import running_edge
 
 GETENT = """#!/bin/sh
 echo "$2" >>"$TLS/asked"

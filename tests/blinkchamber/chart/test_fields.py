@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from kubernetes import client
 
-from tests.chart.conftest import Objects
+from tests.support.chart.objects import Objects
 
 PLAIN = {"str", "int", "bool", "object", "float", "datetime", "byte", "bytes"}
 

@@ -20,7 +20,7 @@ from blinkchamber.local.certificates import Authority
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, of_context
-from tests.chart.kept import Kept
+from tests.support.chart.kept import Kept
 
 
 def test_each_namespace_gets_its_secrets_and_no_others(api: Api, kept: Kept) -> None:

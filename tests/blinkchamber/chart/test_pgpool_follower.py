@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.locations import CHART
-from tests.chart.ports import reserved_port
+from tests.support.chart.ports import reserved_port
 
 FILES = CHART / "files" / "pgpool"
 HERE = "127.0.0.1"

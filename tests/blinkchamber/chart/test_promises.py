@@ -11,7 +11,7 @@ import pytest
 from blinkchamber.cluster import generated
 from blinkchamber.cluster.chart_names import STARTS_AS_ROOT
 from blinkchamber.locations import CHART
-from tests.chart.conftest import Objects, container, env, of_kind, pod_templates
+from tests.support.chart.objects import Objects, container, env, of_kind, pod_templates
 
 SERVED = {
     "v1": {"ConfigMap", "Pod", "Service", "ServiceAccount"},

@@ -10,8 +10,8 @@ import pytest
 
 from blinkchamber.locations import CHART
 from chaosblink.waiting import until
-from tests.chart.conftest import container, of_kind, pod_templates
-from tests.chart.ports import reserved_port
+from tests.support.chart.objects import container, of_kind, pod_templates
+from tests.support.chart.ports import reserved_port
 
 
 @pytest.fixture

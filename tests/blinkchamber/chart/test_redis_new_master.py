@@ -17,7 +17,7 @@ import redis
 
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import Timeout, until
-from tests.chart.redis_set import (
+from tests.support.chart.redis_set import (
     FIRST,
     PASSWORD,
     SECOND,
@@ -282,7 +282,7 @@ def test_a_restarted_sentinel_has_one_script_per_set(watched: Set) -> None:
 
 def test_the_lease_waits_for_as_long_as_a_hand_over_pauses_writes():
     """Both state the time: the mark between them is an empty file, because the disk may be full."""
-    files = Path(__file__).parents[2] / "platform/chart/files/redis"
+    files = Path(__file__).parents[3] / "platform/chart/files/redis"
     [pause_ms] = re.findall(r"CLIENT PAUSE (\d+)", (files / "hand-over.sh").read_text())
     [wait_s] = re.findall(r"PAUSE_S => (\d+)", (files / "lease.pl").read_text())
     assert int(pause_ms) == 1000 * int(wait_s)

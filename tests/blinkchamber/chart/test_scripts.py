@@ -17,8 +17,8 @@ import pytest
 
 from blinkchamber.local.certificates import Authority
 from blinkchamber.locations import CHART
-from tests.chart.conftest import Render, env, pod_templates
-from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.support.chart.objects import Render, env, pod_templates
+from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
 
 FILES = CHART / "files"
 

@@ -9,7 +9,7 @@ from blinkchamber.chart.chart_values import complete
 from blinkchamber.cluster import cert_manager, generated
 from blinkchamber.components import ALL, NAMES
 from chaosblink import components
-from tests.chart.conftest import Objects, Render, container, env, named, of_kind, pod_templates
+from tests.support.chart.objects import Objects, Render, container, env, named, of_kind, pod_templates
 
 LINE = "servers.thing.port=9999,servers.thing.replicaCount=2"
 ENTRY = "clients={identity}", "reaches={edge:5432,vault:8200}", "hosts={thing.test}", "env.MODE=fast"

@@ -17,8 +17,8 @@ from blinkchamber.clients.zitadel_setup import BCRYPT_COST
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from chaosblink import yaml_files
-from tests.chart.conftest import Objects, env, of_kind, pod_templates
-from tests.chart.pod_security import refused
+from tests.support.chart.objects import Objects, env, of_kind, pod_templates
+from tests.support.chart.pod_security import refused
 
 RELEASES = {release["name"]: release for release in releases()}
 Json = dict[str, Any]

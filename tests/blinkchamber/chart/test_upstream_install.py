@@ -19,8 +19,8 @@ from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from chaosblink.products.identity.route import LoginRoute
-from tests.chart.kept import Kept
-from tests.chart.pod_security import refused
+from tests.support.chart.kept import Kept
+from tests.support.chart.pod_security import refused
 
 Json = dict[str, Any]
 GATEWAY = "gateway.networking.k8s.io"

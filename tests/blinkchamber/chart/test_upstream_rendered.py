@@ -5,10 +5,8 @@ Fill it with `helm pull --untar --repo REPOSITORY CHART --version VERSION` (plat
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,10 +17,10 @@ from blinkchamber.cluster import chart_names, generated, layouts, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
-from tests.chart.conftest import Objects, pod_templates
-from tests.chart.pod_security import refused
+from tests.support.chart.objects import Objects, pod_templates
+from tests.support.chart.pod_security import refused
+from tests.support.chart.third_party import CHARTS
 
-CHARTS = Path(os.environ.get("CHAOSBLINK_CHARTS", "/nonexistent"))
 pytestmark = pytest.mark.skipif(not CHARTS.is_dir(), reason="the charts of others are not here: CHAOSBLINK_CHARTS")
 
 MADE = {"zitadel-masterkey", "zitadel-config", "login-client", "vault-injector-certs", "cert-manager-webhook-ca"}

@@ -8,7 +8,7 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.locations import CHART
-from tests.chart.conftest import Objects, Render, container, env, named, pod_templates
+from tests.support.chart.objects import Objects, Render, container, env, named, pod_templates
 
 
 def workload(objects: Objects, name: str) -> dict[str, Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from blinkchamber.cluster import release_suite
 from blinkchamber.cluster.zitadel import NAMESPACE
-from tests.chart.conftest import Objects, Render
+from tests.support.chart.objects import Objects, Render
 
 
 def named(objects: Objects, kind: str, name: str) -> dict:

@@ -21,7 +21,7 @@ from chaosblink.history import EventRead, Operation, read_operations
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.waiting import until
-from tests.clients import fake_identity
+from tests.support.servers import fake_identity
 
 HERE = "127.0.0.1"
 PATH = "eventrelay/persistent"

@@ -18,9 +18,9 @@ from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE
-from tests.clients.fake_identity import CLIENT, Fake, serving
-from tests.clients.fake_zitadel import Administration
+from tests.support.servers.fake_identity import CLIENT, Fake, serving
+from tests.support.servers.fake_zitadel import Administration
+from tests.support.servers.loopback import HERE
 
 ORDER = Order(HERE, "", 3, "secret-of-admin", "secret-of-users", "secret-of-vault", within_s=10)
 GENERATED = {"client_id": CLIENT, "api_client_id": "2", "api_secret": "secret-of-api", "token": "secret-of-login"}

@@ -12,9 +12,9 @@ from chaosblink import components
 from chaosblink.components.server import Answer
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.products.vault.server import _voters
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
-HAPROXY = Path(__file__).parents[2] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"
+HAPROXY = Path(__file__).parents[3] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"
 RAFT = (
     'storage.raft: creating Raft: config="&raft.Config{ProtocolVersion:3, HeartbeatTimeout:1000000000, '
     'ElectionTimeout:1000000000, CommitTimeout:50000000, LeaderLeaseTimeout:500000000}"\n'

@@ -14,8 +14,8 @@ import pytest
 from blinkchamber.components.eventrelay import DELIVERY_MS, RESTART_MS
 from chaosblink import components
 from chaosblink.platforms import Instance, PlatformError
-from tests.faults.process_target import ProcessTarget
-from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.support.process_target import ProcessTarget
 
 SETTINGS = {"lease_ms": 3000, "ask_ms": 500, "poll_ms": 250, "batch_ms": 1000}
 Make = Callable[..., components.Component]

@@ -15,7 +15,7 @@ from blinkchamber.conformance import cluster, exposure
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
-from tests.platforms.kubernetes import fake_api
+from tests.support.kubernetes import fake_api
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from chaosblink.clients import locust
 from chaosblink.companions.companion import Companion
 from chaosblink.history import ARRIVALS, Arrival, read_arrivals, read_events
 from chaosblink.waiting import until
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
 
 ISSUER = "http://id.shop.test"
 

@@ -20,7 +20,7 @@ from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import complete, overridden
 from chaosblink.environment import CALLERS
 from chaosblink.platforms import PlatformError
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 PROGRAM = b"#!/bin/sh\necho Vault v2.0.1\n"
 

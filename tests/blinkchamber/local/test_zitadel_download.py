@@ -16,7 +16,7 @@ from blinkchamber.local import zitadel
 from blinkchamber.local.layout import load_values
 from chaosblink.environment import CALLERS
 from chaosblink.platforms import PlatformError
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 from tests.support.zitadel_release import MIRROR, NAME, PROGRAM, VERSION, publish
 
 

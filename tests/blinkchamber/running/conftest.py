@@ -6,18 +6,14 @@ every database, and carries no load.
 
 from __future__ import annotations
 
-import json
 import os
 import subprocess
-import sys
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 
 import pytest
 
-CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")
-Cli = Callable[..., subprocess.CompletedProcess[str]]
-SMALL = "monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
+from tests.support.running.commands import CHAOSBLINK, SMALL, Cli
+
 VALUES = {
     "core": SMALL,
     "watched": "mail.enabled=false,storage.enabled=false",
@@ -31,12 +27,6 @@ PRODUCT = ["--set=vault.product=vault"] if os.environ.get("CI") else []
 def chaosblink(*arguments: str) -> subprocess.CompletedProcess[str]:
     """Run the command line and return what it printed."""
     return subprocess.run([CHAOSBLINK, *arguments], capture_output=True, text=True, timeout=480, check=False)
-
-
-def verdicts(stdout: str) -> dict[str, str]:
-    """Return the result of every verdict in the run whose report the command named."""
-    page = next(line.removeprefix("report: ") for line in stdout.splitlines() if line.startswith("report: "))
-    return {one["promise"]: one["verdict"] for one in json.loads((Path(page).parent / "verdicts.json").read_text())}
 
 
 class Stage:

@@ -16,7 +16,7 @@ import redis
 from blinkchamber.locations import CHART
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import Timeout, until
-from tests.chart.redis_set import (
+from tests.support.chart.redis_set import (
     FIRST,
     PASSWORD,
     SECOND,

@@ -12,8 +12,8 @@ import httpx
 import pytest
 
 from chaosblink.waiting import until
-from tests.blinkchamber.storage.volume_servers import Server
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
+from tests.support.servers.volume_servers import Server
 
 KEY = "swordfish"
 

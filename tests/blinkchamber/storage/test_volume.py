@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.waiting import until
-from tests.blinkchamber.storage.volume_servers import SIZE, Client, Volume
+from tests.support.servers.volume_servers import SIZE, Client, Volume
 
 BLOCK = 16384
 

@@ -12,11 +12,10 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms.kubernetes import listing
 from chaosblink.platforms.kubernetes.api import of_context
-from tests.platforms.kubernetes import fake_api
-from tests.platforms.kubernetes.fake_cluster import FakeCluster
-from tests.platforms.kubernetes.fake_deployment import FakeDeployment
-
-CONTEXT = "kind-somewhere"
+from tests.support.kubernetes import fake_api
+from tests.support.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_cluster import FakeCluster
+from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
-from tests.platforms.kubernetes.fake_deployment import FakeDeployment
+from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 REFUSED = 'failed calling webhook "vault.hashicorp.com": connection refused'
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/blinkchamber/endpointslices"

@@ -17,8 +17,8 @@ from chaosblink.injection.injection import inject
 from chaosblink.instances import Service
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from tests.platforms.kubernetes import fake_api
-from tests.platforms.kubernetes.fake_cluster import FakeCluster
+from tests.support.kubernetes import fake_api
+from tests.support.kubernetes.fake_cluster import FakeCluster
 
 
 def told(effect: Effect) -> dict[str, Any]:

@@ -19,8 +19,8 @@ from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.waiting import Timeout, until
-from tests.faults.by_api.conftest import CONTEXT
-from tests.platforms.kubernetes.fake_deployment import FakeDeployment
+from tests.support.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 
 def ten_polls(condition: Callable[[], Any], _within: float, what: str, every: float) -> Any:

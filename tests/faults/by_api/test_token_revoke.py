@@ -15,9 +15,9 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from tests.platforms.kubernetes.fake_account import FakeAccount
-from tests.platforms.kubernetes.fake_cluster import FakeCluster
-from tests.platforms.kubernetes.fake_deployment import FakeDeployment
+from tests.support.kubernetes.fake_account import FakeAccount
+from tests.support.kubernetes.fake_cluster import FakeCluster
+from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.agent_client import Reply
-from tests.platforms.kubernetes.fake_cluster import FakeCluster
+from tests.support.kubernetes.fake_cluster import FakeCluster
 
 RELEASE = {"instance": "blinkchamber", "pid": 1, "started": 0.0, "processes": {}}
 VALUES = {"postgresql-ha.postgresql.replicaCount": "5"}

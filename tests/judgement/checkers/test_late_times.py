@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -11,29 +10,29 @@ import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers.rounds import ADDED, HISTORY, Round
+from chaosblink.judgement.checkers.rounds import HISTORY, Round
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.reruns import is_late
-from chaosblink.judgement.slowness import WATCHED, Slowness
-from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_disturbed
+from chaosblink.judgement.slowness import Slowness
+from chaosblink.judgement.verdicts import still_disturbed
 from chaosblink.report import chart_round
-from tests.support.synthetic_history import T0, a_round, history, role
+from tests.support.recordings.late_times import (
+    BACK,
+    EXPERIMENT,
+    NONE_FAILS,
+    NONE_LOST,
+    NORMAL,
+    ONE_CHANGE,
+    PATH,
+    judged,
+    promise,
+    recorded,
+)
+from tests.support.synthetic_history import T0, history, role
 from tests.support.synthetic_scenarios import MS, SECOND
 
-PATH, EXPERIMENT = "postgresql/persistent", "a-kill"
 ALWAYS = (-12, 40)
-
-
-def promise(checker: str, bound: float, unit: str, **arguments: Any) -> Promise:
-    fields = {"id": checker, "sentence": checker, "component": "postgresql", "experiments": [EXPERIMENT]}
-    return Promise(**fields, checker=checker, arguments=arguments, bound=bound, unit=unit, reason="-", source="-")
-
-
-BACK, NONE_FAILS = promise("outage", 6000, "ms", paths=[PATH]), promise("steady", 0, "writes", paths=[PATH])
-NONE_LOST = promise("durability", 0, "writes", stores="under-fault", copies={"postgresql": 1})
-NORMAL, ONE_CHANGE = promise("normal_service", 0, "clients"), promise("failover", 1, "leader changes")
 
 
 def machine(
@@ -50,18 +49,6 @@ def machine(
 def cpu(instance: str, percent: float) -> list[Event]:
     data = {"instance": instance, "percent": percent, "cores": 2}
     return [Event(T0 + second * SECOND, "cpu", data) for second in range(*ALWAYS)]
-
-
-def recorded(events: Iterable[Event], *after: tuple[Any, float], **settings: Any) -> Round:
-    """A round of 40 s after the fault, which ends in successes unless `after` lasts that long."""
-    rest = ("ok", 40 - sum(seconds for _, seconds in after))
-    operations = history([("ok", 12), *after, rest], PATH, 100, T0 - 12 * SECOND)
-    facts = {WATCHED: True, "normal_again": True, "paths": {PATH: {"interval_ms": 100, "deadline_ms": 2000}}}
-    return a_round(operations, events, **facts | settings)
-
-
-def judged(about: Promise, *rounds: Round) -> Verdict:
-    return judge_experiment(Run(Path(), {"records": ADDED}), RunExperiment(EXPERIMENT, list(rounds)), [about])[0]
 
 
 @pytest.mark.parametrize(

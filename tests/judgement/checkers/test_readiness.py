@@ -12,23 +12,14 @@ import pytest
 from chaosblink.history import Event, write_lines
 from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers import durability, rounds
-from chaosblink.judgement.checkers._readiness import Readiness, Reading, rules_still_hold
+from chaosblink.judgement.checkers._readiness import Readiness, rules_still_hold
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
 from chaosblink.report._overview.scope import OFFERED
 from chaosblink.report._overview.scope import of as scope_of
 from chaosblink.runs import _readiness
-
-
-def reading(status: str | None, **sizes: Size | None) -> Reading:
-    """Return a rule that holds, and one with this status unless it does not apply."""
-    other = [RuleResult("redis-saves", "redis", "", "", status, "saving fails", fix="free the disk")] if status else []
-    return Reading([RuleResult("redis-in-service", "redis", "", "", PASS), *other], sizes)
-
-
-def a_round(before: Reading, after: Reading, path: str = "redis-1/fresh") -> Round:
-    return Round("kill", 1, Path(), {"readiness": msgspec.to_builtins(Readiness(before, after)), "paths": {path: {}}})
+from tests.support.recordings.readiness import a_round, reading
 
 
 @pytest.mark.parametrize(

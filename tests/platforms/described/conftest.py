@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.platforms.described.shop import Shop
-from tests.platforms.kubernetes.conftest import api as api
+from tests.support.described.shop import Shop
+from tests.support.kubernetes.fixtures import api as api
 
 
 @pytest.fixture

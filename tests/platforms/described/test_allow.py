@@ -11,8 +11,8 @@ from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, allowing, names
 from chaosblink.platforms.kubernetes.api import Api, of_context
-from tests.platforms.described.shop import HERE, box
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.described.shop import HERE, box
+from tests.support.kubernetes.fake_api import CONTEXT
 
 OWN = "/api/v1/namespaces/chaosblink"
 QUOTA = "insufficient quota to match these scopes: [{PriorityClass In [system-node-critical]}]"

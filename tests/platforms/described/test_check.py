@@ -2,33 +2,21 @@
 
 import asyncio
 import json
-import os
-import shutil
-import subprocess
 import sys
-import tempfile
 from contextlib import ExitStack
 from dataclasses import replace
-from pathlib import Path
 
 import httpx
-import psycopg
 import pytest
-import redis
-import yaml
-from click.testing import CliRunner
 
 from blinkchamber.local import preflight
-from chaosblink.cli import main
 from chaosblink.clients import applications, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.companions.companion import Companion
-from chaosblink.components import https, tls
+from chaosblink.components import https
 from chaosblink.components.server import Known, Page
-from chaosblink.environment import DESCRIPTION
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import platform_file
-from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.postgresql import store as postgresql_store
@@ -36,95 +24,17 @@ from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
 from chaosblink.runs import from_file, refusals, scratch
-from chaosblink.runs import preflight as tried
 from chaosblink.waiting import until
-from tests.clients.conftest import _as_postgres
-from tests.hosts.claims import free_port
-from tests.platforms.described.guide import blocks
-from tests.platforms.described.shop import box
-from tests.platforms.kubernetes.fake_api import CONTEXT
-
-LEADER, FOLLOWER, SERVICE = "127.0.0.11", "127.0.0.12", "127.0.0.13"
-ACL = "user app on >theirs ~chaos:* +role +info +rpush +lrange +del"
-
-
-def start(stack, command):
-    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-    stack.callback(process.terminate)
-
-
-@pytest.fixture
-def check(shop, monkeypatch, tmp_path):
-    """Return a function that runs the command on some entries as the suite's pod would."""
-    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
-        monkeypatch.setenv(variable, "")
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: of_context(CONTEXT))
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
-    monkeypatch.setattr(names, "KEPT", tmp_path)
-    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    monkeypatch.setenv(DESCRIPTION, str(shop.file))
-    shop.file.with_name("granted").touch()
-    monkeypatch.setattr(names, "in_pod", lambda: True)
-    monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
-    monkeypatch.setattr(tried, "STEADY_WITHIN_S", 0.01)
-    status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}
-    shop.api.objects["/api/v1/namespaces/chaosblink/pods"] = {
-        "items": [{"spec": {"nodeName": "worker"}, "status": status}]
-    }
-
-    def checked(code, command="check", **entries):
-        shutil.rmtree(tmp_path / "accounts", ignore_errors=True)
-        shop.file.write_text(yaml.safe_dump({kind: {"namespace": "shop"} | entry for kind, entry in entries.items()}))
-        result = CliRunner().invoke(main, [*command.split(), "--context", CONTEXT, "--platform", str(shop.file)])
-        assert result.exit_code == code, result.output
-        return result.output
-
-    return checked
-
-
-@pytest.fixture(scope="module")
-def postgresql():
-    """A primary and a standby on one port; yields a function that runs SQL on the primary, and the port."""
-    folder, port = Path(tempfile.mkdtemp()), free_port()
-    if os.getuid() == 0:
-        shutil.chown(folder, "postgres")
-
-    def sql(statement, host=LEADER):
-        with psycopg.connect(host=host, port=port, user="clerk", dbname="postgres", autocommit=True) as link:
-            cursor = link.execute(statement)
-            return cursor.fetchall() if cursor.description else None
-
-    def serve(name, address):
-        settings = [f"--port={port}", f"--listen_addresses={address}", "--unix_socket_directories=", "--fsync=off"]
-        settings.append("--wal_level=logical")
-        start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
-        until(lambda: sql("SELECT 1", address), 60, "PostgreSQL answers")
-
-    with ExitStack() as stack:
-        stack.callback(shutil.rmtree, folder)
-        subprocess.run(
-            _as_postgres(["initdb", "-D", folder / "a", "-U", "clerk", "-A", "trust", "-N"]), check=True, cwd=folder
-        )
-        rules = "host all guest 127.0.0.0/8 scram-sha-256\nhost all,replication all 127.0.0.0/8 trust\n"
-        (folder / "a/pg_hba.conf").write_text(rules)
-        serve("a", LEADER)
-        copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "clerk", "-RN", "-c", "fast"]
-        subprocess.run(_as_postgres(copy), check=True)
-        serve("b", FOLLOWER)
-        until(lambda: sql("SELECT 1 FROM pg_stat_wal_receiver", FOLLOWER), 60, "the standby follows")
-        yield sql, port
-
-
-@pytest.fixture
-def orders(shop, postgresql):
-    sql, port = postgresql
-    for name, address in (("rw", LEADER), ("ro", FOLLOWER)):
-        shop.pod(f"orders-{name}", "StatefulSet orders", {"orders": ""}, box("db"), address=address)
-        shop.service(name, None, {port: port}, address)
-    shop.secret("app", "password", user="clerk")
-    entry = {"selector": "orders", "port": port, "service": f"rw:{port}", "secret": "app", "dbname": "postgres"}
-    yield entry | {"keys": {"username": "user"}}
-    assert sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == []
+from tests.support.claims import free_port
+from tests.support.described.checked import cache as cache
+from tests.support.described.checked import check as check
+from tests.support.described.checked import orders as orders
+from tests.support.described.checked import postgresql as postgresql
+from tests.support.described.checked import redis_ha as redis_ha
+from tests.support.described.checked import start
+from tests.support.described.guide import blocks
+from tests.support.described.shop import box
+from tests.support.kubernetes.fake_api import CONTEXT
 
 
 def test_a_working_postgresql_tells_how_it_replicates(check, orders):
@@ -164,49 +74,6 @@ def test_a_commit_that_waits_for_a_missing_standby_is_cancelled(check, orders, p
     finally:
         sql("ALTER SYSTEM RESET synchronous_standby_names")
         sql("SELECT pg_reload_conf()")
-
-
-@pytest.fixture(scope="module")
-def redis_ha(tmp_path_factory):
-    """A master and a Sentinel that demand client certificates. The Sentinel names the master by a second address."""
-    folder, ports = tmp_path_factory.mktemp("redis"), (free_port(), free_port())
-    crt, key = folder / "tls.crt", folder / "tls.key"
-    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache"
-    subprocess.run([*request.split(), "-keyout", key, "-out", crt], check=True, capture_output=True)
-    both = f"port 0\ndir {folder}\ntls-cert-file {crt}\ntls-key-file {key}\ntls-ca-cert-file {crt}\ntls-replication yes"
-    server = f'bind {LEADER} {SERVICE}\nsave ""\nrequirepass own\n{ACL}\n{ACL.replace("app", "keeper")} -del'
-    watcher = f"bind {LEADER}\nsentinel monitor mymaster {SERVICE} {ports[0]} 1\nsentinel auth-pass mymaster own"
-    watcher += "\nsentinel down-after-milliseconds mymaster 60000\nuser default off\nuser asker on >theirs +@all"
-    secured = {
-        "ssl": True,
-        "ssl_cert_reqs": "none",
-        "ssl_check_hostname": False,
-        "ssl_certfile": crt,
-        "ssl_keyfile": key,
-    }
-    master = redis.Redis(LEADER, ports[0], password="own", **secured)
-    with ExitStack() as stack:
-        for port, text, more in zip(ports, (server, watcher), ([], ["--sentinel"]), strict=True):
-            (folder / f"{port}.conf").write_text(f"{both}\ntls-port {port}\n{text}\n")
-            start(stack, ["redis-server", folder / f"{port}.conf", *more])
-        for link in (master, redis.Redis(LEADER, ports[1], username="asker", password="theirs", **secured)):
-            until(link.ping, 60, "it answers")
-        yield master, ports, {"crt": crt.read_text(), "key": key.read_text()}
-
-
-@pytest.fixture
-def cache(shop, redis_ha):
-    master, ports, files = redis_ha
-    master.flushall()
-    shop.pod("cache-0", "StatefulSet cache", {"cache": ""}, box("redis"), address=LEADER)
-    shop.secret("cache", password="theirs")
-    shop.secret("tls", **files)
-    keys = {"ca.crt": "tls/crt", "tls.crt": "tls/crt", "tls.key": "tls/key"}
-    own = {"selector": "cache", "secret": "cache"}
-    return {
-        "redis": own | {"port": ports[0], "username": "app", "keys": keys},
-        "sentinel": own | {"port": ports[1], "username": "asker"},
-    }
 
 
 @pytest.mark.long

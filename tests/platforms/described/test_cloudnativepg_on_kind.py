@@ -13,9 +13,9 @@ import pytest
 import yaml
 
 from chaosblink.waiting import until
-from tests.platforms.described.cluster import kubectl
-from tests.platforms.described.terminal import Run, allow, typed
-from tests.platforms.described.terminal import mine as mine
+from tests.support.described.cluster import kubectl
+from tests.support.described.terminal import Run, allow, typed
+from tests.support.described.terminal import mine as mine
 
 MANIFEST = os.environ.get("CHAOSBLINK_CNPG_MANIFEST", "")
 pytestmark = [pytest.mark.kind, pytest.mark.skipif(not MANIFEST, reason="set CHAOSBLINK_CNPG_MANIFEST")]

@@ -7,8 +7,8 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.runs import costs
-from tests.platforms.described.test_check import cache, check, orders, postgresql, redis_ha
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.described.checked import cache, check, orders, postgresql, redis_ha
+from tests.support.kubernetes.fake_api import CONTEXT
 
 
 @pytest.mark.long

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.platforms.described import cluster, products
-from tests.platforms.described.cluster import kubectl
-from tests.platforms.described.terminal import Run, allow, typed
-from tests.platforms.described.terminal import mine as mine
+from tests.support.described import cluster, products
+from tests.support.described.cluster import kubectl
+from tests.support.described.terminal import Run, allow, typed
+from tests.support.described.terminal import mine as mine
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("mine")]
 ONE_NODE = False

@@ -8,27 +8,18 @@ import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import plugins
-from chaosblink.judgement import promises
 from chaosblink.methods import Description
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import job
 from chaosblink.platforms.kubernetes.described import refusal
 from chaosblink.runs import file_choice, for_platform, from_file, storm_plan
 from chaosblink.runs.options import Options
-from tests.platforms.described.guide import ROOT, blocks
-from tests.platforms.described.test_file import SHOP, written
+from tests.support.described.guide import ROOT, blocks
+from tests.support.described.promises import promised
+from tests.support.described.shop_file import SHOP, written
 
 IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
 EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service", "rules-still-hold"}
-
-
-def promised(folder, text, *names, copies=5, **options):
-    """Return the promises of a run by their ids, as they are read from its folder."""
-    parts = platform_file.read(written(folder, text))
-    chosen = file_choice.experiments(parts, Options(names, **options))
-    found = for_platform.promised(chosen, Description(parts.content), {"postgresql": copies})
-    promises.store(folder, found)
-    return {each.id: each for each in promises.of_run(folder)}
 
 
 def test_by_default_only_leaders_are_killed_and_nothing_else_is_listed(tmp_path):

@@ -16,10 +16,10 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.waiting import until
-from tests.platforms.described import cluster
-from tests.platforms.described.cluster import kubectl
-from tests.platforms.described.terminal import Run, allow
-from tests.platforms.described.terminal import mine as mine
+from tests.support.described import cluster, products
+from tests.support.described.cluster import kubectl
+from tests.support.described.terminal import Run, allow
+from tests.support.described.terminal import mine as mine
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("installed")]
 FILE = """
@@ -36,7 +36,7 @@ KILL, ALONE = "redis-master-kill", "redis-master-restart-isolated"
 def installed(mine: Path) -> None:
     cluster.build("redis")
     kubectl("shop", "create", "namespace", "shop")
-    cluster.apply("shop", Path(__file__).with_name("installations") / "busy.yaml")
+    cluster.apply("shop", products.FILES / "busy.yaml")
     kubectl("shop", "rollout", "status", "statefulset/cache", "--timeout=240s")
     (mine / "shop.yaml").write_text(FILE)
     allow("shop.yaml")

@@ -15,16 +15,11 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
-from tests.platforms.described.guide import blocks
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.described.guide import blocks
+from tests.support.described.shop_file import SHOP, written
+from tests.support.kubernetes.fake_api import CONTEXT
 
-SHOP = "postgresql: {namespace: shop, selector: app=orders, service: 'orders-rw:5432', secret: app, back_within: 7s}"
 KINDS = ("postgresql", "pooler", "redis", "sentinel", "vault", "identity")
-
-
-def written(folder: Path, text: str) -> Path:
-    (folder / "shop.yaml").write_text(text)
-    return folder / "shop.yaml"
 
 
 def test_the_guide_shows_every_kind(tmp_path: Path) -> None:

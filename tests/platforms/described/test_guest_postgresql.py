@@ -15,13 +15,13 @@ from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql.store import Postgresql
 from chaosblink.runs import evidence
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.platforms.described.shop import box
-from tests.platforms.described.test_check import FOLLOWER, LEADER, SERVICE, start
-from tests.platforms.described.test_check import check as check
-from tests.platforms.described.test_check import orders as orders
-from tests.platforms.described.test_check import postgresql as postgresql
-from tests.platforms.described.test_guest_redis import target_of
+from tests.support.claims import free_port
+from tests.support.described.checked import FOLLOWER, LEADER, SERVICE, start
+from tests.support.described.checked import check as check
+from tests.support.described.checked import orders as orders
+from tests.support.described.checked import postgresql as postgresql
+from tests.support.described.guest import target_of
+from tests.support.described.shop import box
 
 TRIGGER = """
 CREATE FUNCTION public.react() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN {}; END $$;

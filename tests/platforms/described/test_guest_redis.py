@@ -16,17 +16,14 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.platforms import platform_file
-from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import evidence, from_file, ledger, scratch
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.platforms.described.shop import box
-from tests.platforms.described.test_check import FOLLOWER, LEADER, start
-from tests.platforms.described.test_check import check as check
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.claims import free_port
+from tests.support.described.checked import FOLLOWER, LEADER, start
+from tests.support.described.checked import check as check
+from tests.support.described.guest import target_of
+from tests.support.described.shop import box
 
 PATHS = [spec.PathSpec("redis-1/persistent", 10, 5000)]
 
@@ -53,11 +50,6 @@ def serve(shop, tmp_path, monkeypatch):
 
     with ExitStack() as stack:
         yield served
-
-
-def target_of(shop, tmp_path):
-    """Return the platform of the last command, with the same volume."""
-    return DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path / "described")
 
 
 @pytest.mark.parametrize(

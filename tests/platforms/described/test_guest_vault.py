@@ -17,12 +17,12 @@ from chaosblink.products.vault.store import Vault
 from chaosblink.products.vault.writer import VaultPath
 from chaosblink.runs import scratch
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.platforms.described.guide import blocks
-from tests.platforms.described.shop import box
-from tests.platforms.described.test_check import check as check
-from tests.platforms.described.test_check import start
-from tests.platforms.described.test_guest_redis import target_of
+from tests.support.claims import free_port
+from tests.support.described.checked import check as check
+from tests.support.described.checked import start
+from tests.support.described.guest import target_of
+from tests.support.described.guide import blocks
+from tests.support.described.shop import box
 
 pytestmark = pytest.mark.long
 

@@ -15,7 +15,7 @@ from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.sessions import OpenIdSessions
 from chaosblink.waiting import until
-from tests.platforms.described.provider import ISSUER, Provider, serving
+from tests.support.servers.provider import ISSUER, Provider, serving
 
 ACCOUNT = {"username": "tester", "password": "open sesame", "client_id": "shop"}
 

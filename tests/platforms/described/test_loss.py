@@ -11,8 +11,8 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import load
 from chaosblink.report.likely_settings import sentences
 from chaosblink.report.publish import print_table, publish
-from tests.platforms.described.test_experiments import promised
-from tests.platforms.described.test_file import SHOP
+from tests.support.described.promises import promised
+from tests.support.described.shop_file import SHOP
 from tests.support.synthetic_history import MS, T0, a_round
 from tests.support.synthetic_run import build
 

@@ -26,11 +26,11 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs.round import GO_FILE
 from chaosblink.waiting import until
-from tests.platforms.described import cluster
-from tests.platforms.described.cluster import VAULT, kubectl, sql
-from tests.platforms.described.guide import ROOT, blocks
-from tests.platforms.described.terminal import mine as mine
-from tests.platforms.described.terminal import typed
+from tests.support.described import cluster
+from tests.support.described.cluster import VAULT, kubectl, sql
+from tests.support.described.guide import ROOT, blocks
+from tests.support.described.terminal import mine as mine
+from tests.support.described.terminal import typed
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("installed")]
 DESCRIBE, BUILD, LABEL, ALLOW, LIST, RUN_ONE, RUN_ALL, DISALLOW, ROLLBACK = blocks("sh").splitlines()

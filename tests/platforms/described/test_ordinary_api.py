@@ -21,8 +21,8 @@ from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import logs, path_keys, platform_file
 from chaosblink.runs import preflight
-from tests.platforms.described.provider import serving
-from tests.platforms.described.test_read_back import client_of
+from tests.support.described.read_back import client_of
+from tests.support.servers.provider import serving
 
 PASSWORD = 'open&"sesame'
 BY_NUMBER = "read_back: 'URL/orders/{answer.data.id}'"

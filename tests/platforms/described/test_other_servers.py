@@ -16,8 +16,8 @@ from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.runs import file_choice, for_platform, taking_away, without
 from chaosblink.runs.options import Options
 from chaosblink.text_files import FileError
-from tests.platforms.described.shop import box
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.described.shop import box
+from tests.support.kubernetes.fake_api import CONTEXT
 
 FILE = {
     "redis": {"namespace": "shop", "selector": "app=cache", "back_within": "80s", "may_lose": "2s"},

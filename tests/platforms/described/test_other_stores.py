@@ -10,7 +10,7 @@ from chaosblink.platforms import platform_file
 from chaosblink.report.likely_settings import sentences
 from chaosblink.runs.preflight import remedy
 from chaosblink.text_files import FileError
-from tests.platforms.described.shop import box
+from tests.support.described.shop import box
 
 MODULE = """
 from chaosblink.clients.stores import Store

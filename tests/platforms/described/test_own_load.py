@@ -10,7 +10,7 @@ from chaosblink.components.advice import PlaceAdvice
 from chaosblink.instances import Service
 from chaosblink.runs import locustfiles, preflight
 from chaosblink.text_files import FileError
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
 
 USER = """
 class {name}(HttpUser):

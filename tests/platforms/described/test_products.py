@@ -5,7 +5,7 @@ import pytest
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME
 from chaosblink.products.identity.entry import ZITADEL
 from chaosblink.products.postgresql.description import CRUNCHY
-from tests.platforms.described.shop import HERE, SLICES, box
+from tests.support.described.shop import HERE, SLICES, box
 
 SQL, HEADLESS = {5432: 5432}, "None"
 

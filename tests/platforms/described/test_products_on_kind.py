@@ -11,11 +11,11 @@ import pytest
 import yaml
 
 from chaosblink.history import read_requests
-from tests.platforms.described import products
-from tests.platforms.described.cluster import call, kubectl
-from tests.platforms.described.guide import ROOT
-from tests.platforms.described.terminal import Run, allow, typed
-from tests.platforms.described.terminal import mine as mine
+from tests.support.described import products
+from tests.support.described.cluster import call, kubectl
+from tests.support.described.guide import ROOT
+from tests.support.described.terminal import Run, allow, typed
+from tests.support.described.terminal import mine as mine
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("mine")]
 KILL, FREEZE, ISOLATE, DELETE = (f"postgresql-primary-{fault}" for fault in ("kill", "freeze", "isolate", "pod-delete"))

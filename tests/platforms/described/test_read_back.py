@@ -8,11 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.clients import workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.own_path import HttpPath
-from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import Operation, write_lines
@@ -23,14 +21,13 @@ from chaosblink.platforms import path_keys, platform_file
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.runs import preflight
 from chaosblink.text_files import FileError
-from tests.platforms.described.guide import ROOT
-from tests.platforms.described.provider import serving
-from tests.platforms.described.test_experiments import promised
-from tests.platforms.described.test_file import SHOP, written
+from tests.support.described.guide import ROOT
+from tests.support.described.promises import promised
+from tests.support.described.read_back import SERVERS, TOKEN, client_of
+from tests.support.described.shop_file import SHOP, written
+from tests.support.servers.provider import serving
 
 GUIDE = re.findall(r"(?s)```yaml\n(.*?)```", (ROOT / "docs/guides/your-application.md").read_text())[0]
-SERVERS = "postgresql: {containers: [db], service: 'db:5432'}\n"
-TOKEN = "open-sesame"
 
 
 @pytest.fixture
@@ -53,14 +50,6 @@ def shop(monkeypatch):
     with serving(answer) as port:
         shop.file = GUIDE.replace("web.shop", f"127.0.0.1:{port}")
         yield shop
-
-
-def client_of(folder, text, token=TOKEN):
-    [(name, told)] = platform_file.read(written(folder, SERVERS + text)).paths.items()
-    services = {f"http-{name}": path_keys.service_of(name, told, lambda *_: token, folder)}
-    spec = Spec("run", str(folder), [], [], services=services)
-    spec.paths.extend(workload.own_paths(spec))
-    return spec, spec.paths[0]
 
 
 def judged(folder, shop, then, patience_s=60):

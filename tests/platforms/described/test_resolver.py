@@ -17,7 +17,7 @@ from chaosblink.runs import for_platform, from_job, plan, resolver, variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.refusals import UnopenedCluster
 from chaosblink.signoff.snapshot import Snapshot
-from tests.platforms.described.test_file import SHOP, written
+from tests.support.described.shop_file import SHOP, written
 
 KILL, STAGED = "postgresql-primary-kill", "postgresql-leader-thaws"
 LONE_REDIS = "redis: {namespace: shop, selector: cache}"

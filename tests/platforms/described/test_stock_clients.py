@@ -11,8 +11,8 @@ from chaosblink.platforms import platform_file
 from chaosblink.products.postgresql import applications as postgresql
 from chaosblink.products.redis import store as redis
 from chaosblink.text_files import FileError
-from tests.platforms.described.test_experiments import promised
-from tests.platforms.described.test_file import written
+from tests.support.described.promises import promised
+from tests.support.described.shop_file import written
 
 
 def spec_of(folder, kind, query="", keys=""):

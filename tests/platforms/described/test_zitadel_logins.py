@@ -18,8 +18,8 @@ from chaosblink.platforms.platform_file import Part
 from chaosblink.products.identity import login, login_forms, openid, trial
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.waiting import until
-from tests.platforms.described.provider import serving
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
+from tests.support.servers.provider import serving
 
 HOME = "https://shop.test/back"
 ACCOUNT = {"username": "ann", "password": "a&b =c", "client_id": "7", "client_secret": "s:s", "redirect_uri": HOME}

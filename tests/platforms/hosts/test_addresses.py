@@ -8,7 +8,7 @@ from chaosblink.components.entry import CA
 from chaosblink.instances import Instance, Service, joined, name_at
 from chaosblink.platforms import platform_file
 from chaosblink.text_files import FileError
-from tests.hosts.support import in_use, written
+from tests.support.user_commands import in_use, written
 
 TWO = {"containers": ["a", "b"]}
 

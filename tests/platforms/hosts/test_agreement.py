@@ -14,11 +14,11 @@ from chaosblink.platforms import platform_file
 from chaosblink.runs import from_file, preflight
 from chaosblink.text_files import FileError
 from chaosblink.waiting import until
-from tests.hosts import redis_servers
-from tests.hosts.claims import free_port
-from tests.hosts.support import call, written
-from tests.hosts.test_rules_redis import send
-from tests.hosts.vault_servers import BAO, NAMES, Vaults
+from tests.support.claims import free_port
+from tests.support.hosts.redis_commands import send
+from tests.support.servers import redis_servers
+from tests.support.servers.vault_servers import BAO, NAMES, Vaults
+from tests.support.user_commands import call, written
 
 needs_vault = pytest.mark.skipif(not BAO, reason="needs OpenBao")
 

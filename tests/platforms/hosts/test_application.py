@@ -10,9 +10,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
-from tests.hosts.support import holds, one_round, written
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
+from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.support.user_commands import holds, one_round, written
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")]
 TOKEN = "token-of-the-shop"

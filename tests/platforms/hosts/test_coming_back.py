@@ -10,9 +10,9 @@ import pytest
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import after_start, driver
 from chaosblink.waiting import until
-from tests.hosts import support
-from tests.hosts.support import chaosblink, in_use, inject, injected, written
-from tests.hosts.vault_servers import BAO, Vaults
+from tests.support import user_commands
+from tests.support.servers.vault_servers import BAO, Vaults
+from tests.support.user_commands import chaosblink, in_use, inject, injected, written
 
 KEY = "c2VjcmV0LXNoYXJlLW9mLXRoZS10ZXN0LTEyMzQ1Ng=="
 
@@ -82,7 +82,7 @@ class TestVaultWithUnsealKeys:
         done, folder, rows = self.two_rounds(written(vaults.folder, vaults.content(after_start=vaults.after_start)))
         assert done.returncode == 0, done.stdout
         assert rows["vault-redundant-within"]["measured"]["n"] == 2
-        assert not support.holds(folder, vaults.key) + support.holds(vaults.folder / "state", vaults.key)
+        assert not user_commands.holds(folder, vaults.key) + user_commands.holds(vaults.folder / "state", vaults.key)
 
     def test_without_one_the_first_round_is_judged_and_the_second_is_not_begun(self, vaults):
         done, folder, rows = self.two_rounds(written(vaults.folder, vaults.content(redundant_within="15s")))

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from tests.hosts import postgresql_servers, redis_servers
-from tests.hosts.support import chaosblink, written
+from tests.support.servers import postgresql_servers, redis_servers
+from tests.support.user_commands import chaosblink, written
 
 WITHIN_S = 10
 

@@ -13,9 +13,9 @@ import pytest
 from chaosblink.injection import driver
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.support import call, in_use, inject, is_silent, timer_of, written
-from tests.hosts.test_patroni import CONTAINERS_CONF, STORAGE_CONF
+from tests.support.claims import free_port
+from tests.support.hosts.podman import CONTAINERS_CONF, STORAGE_CONF
+from tests.support.user_commands import call, in_use, inject, is_silent, timer_of, written
 
 MISSING = [name for name in ("podman", "runc", "nft", "redis-server") if not shutil.which(name)]
 pytestmark = [

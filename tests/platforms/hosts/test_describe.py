@@ -12,8 +12,8 @@ import yaml
 
 from chaosblink.platforms.hosts.accounts import value_of_option
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.support import call, chaosblink
+from tests.support.claims import free_port
+from tests.support.user_commands import call, chaosblink
 
 PASSWORD = "pw-of-the-describe-test"
 MISSING = [name for name in ("podman", "runc", "haproxy", "redis-server") if not shutil.which(name)]

@@ -11,10 +11,11 @@ from chaosblink.faults import FaultError
 from chaosblink.injection import driver
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.waiting import until
-from tests.hosts import docker_daemon, support
-from tests.hosts.docker_daemon import IMAGE, PREFIX
-from tests.hosts.redis_servers import PASSWORD, until_steady
-from tests.hosts.support import call, chaosblink, in_use, inject, injected, one_round, timer_of, written
+from tests.support import user_commands
+from tests.support.servers import docker_daemon
+from tests.support.servers.docker_daemon import IMAGE, PREFIX
+from tests.support.servers.redis_servers import PASSWORD, until_steady
+from tests.support.user_commands import call, chaosblink, in_use, inject, injected, one_round, timer_of, written
 
 pytestmark = docker_daemon.MARKS
 NUMBERS, GATEWAY = (1, 2, 3), f"{PREFIX}.1"
@@ -73,8 +74,8 @@ def in_front(folder, caller, program, text):
 @pytest.mark.parametrize("fault", ["kill", "isolate"])
 def test_a_round_breaks_the_master_and_reports(file, fault):
     done, folder, verdicts = one_round(file, f"redis-master-{fault}")
-    assert support.is_proven(verdicts), done.stdout
-    assert not support.holds(folder, PASSWORD)
+    assert user_commands.is_proven(verdicts), done.stdout
+    assert not user_commands.holds(folder, PASSWORD)
 
 
 @pytest.mark.parametrize("fault", ["kill", "stop", "pause"])

@@ -14,9 +14,9 @@ from chaosblink.platforms import platform_file
 from chaosblink.runs import from_file, resolver
 from chaosblink.runs.options import Options
 from chaosblink.text_files import FileError
-from tests.hosts import managed_services
-from tests.hosts.redis_servers import PASSWORD
-from tests.hosts.support import CHAOSBLINK, chaosblink, holds, in_use, injected, one_round, written
+from tests.support.servers import managed_services
+from tests.support.servers.redis_servers import PASSWORD
+from tests.support.user_commands import CHAOSBLINK, chaosblink, holds, in_use, injected, one_round, written
 
 NEEDED = (managed_services.POSTGRESQL, shutil.which("haproxy"), shutil.which("redis-server"))
 pytestmark = pytest.mark.skipif(not all(NEEDED), reason="needs postgresql, haproxy and redis-server")

@@ -9,8 +9,8 @@ import redis
 
 from chaosblink.report import summary
 from chaosblink.waiting import until
-from tests.hosts import patroni_servers, redis_servers
-from tests.hosts.support import one_round, written
+from tests.support.servers import patroni_servers, redis_servers
+from tests.support.user_commands import one_round, written
 
 pytestmark = pytest.mark.long
 needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")

@@ -17,7 +17,7 @@ from chaosblink.platforms.hosts import consent, engine, undo_needs
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned
 from chaosblink.text_files import FileError
 from chaosblink.waiting import until
-from tests.hosts.support import chaosblink, in_use, injected, written
+from tests.support.user_commands import chaosblink, in_use, injected, written
 
 GUIDE = ROOT / "docs" / "guides" / "your-servers.md"
 ODD = "a b'c\"d $(touch made) `touch made`; *"

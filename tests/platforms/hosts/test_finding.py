@@ -29,10 +29,10 @@ from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import libpq
 from chaosblink.runs import from_file
 from chaosblink.waiting import until
-from tests.hosts import moving_servers
-from tests.hosts.managed_services import POSTGRESQL
-from tests.hosts.moving_servers import FIRST, FLOATING, NAME, PASSWORD, SECOND
-from tests.hosts.support import CHAOSBLINK, holds, in_use, written
+from tests.support.servers import moving_servers
+from tests.support.servers.managed_services import POSTGRESQL
+from tests.support.servers.moving_servers import FIRST, FLOATING, NAME, PASSWORD, SECOND
+from tests.support.user_commands import CHAOSBLINK, holds, in_use, written
 
 pytestmark = pytest.mark.skipif(not (POSTGRESQL and shutil.which("redis-server")), reason="needs postgresql and redis")
 ENCODED = quote(PASSWORD, safe="")

@@ -1,6 +1,5 @@
 """`--from` on real servers, and what a cron job needs of `chaosblink conformance`."""
 
-import json
 import os
 import re
 import shutil
@@ -11,45 +10,19 @@ from contextlib import contextmanager
 import psycopg
 import pytest
 import redis
-import yaml
-from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
-from chaosblink.cli import _conformance, main
+from chaosblink.cli import _conformance
 from chaosblink.components._discovery import Member, machines, seen_from_here
 from chaosblink.environment import CALLERS
 from chaosblink.waiting import until
-from tests.hosts import moving_servers, patroni_servers, postgresql_servers, redis_servers, vault_servers
-from tests.hosts.claims import free_port
-from tests.hosts.declared_servers import HOST, SentinelSet
-from tests.hosts.patroni_servers import MISSING
-from tests.hosts.redis_servers import PASSWORD
-from tests.hosts.support import holds, written
-
-
-def command(*words):
-    done = CliRunner().invoke(main, [*map(str, words)], catch_exceptions=False)
-    print(done.output)
-    return done
-
-
-def described(address):
-    done = command("describe", "--from", address)
-    assert done.exit_code == 0
-    return yaml.safe_load(done.output)
-
-
-def refusal(address):
-    done = command("describe", "--from", address)
-    assert (done.exit_code, done.output.count("\n")) == (2, 1)
-    return done.output
-
-
-def answer(folder, *words):
-    done = command("conformance", "--output", folder / "out", *words)
-    stored = json.loads((folder / "out/conformance.json").read_text())
-    assert stored["exit_code"] == done.exit_code
-    return stored | {"said": done.output, "rules": {each["rule"]: each for each in stored.get("rules", ())}}
+from tests.support.claims import free_port
+from tests.support.hosts.from_address import answer, command, described, refusal
+from tests.support.servers import moving_servers, patroni_servers, postgresql_servers, redis_servers, vault_servers
+from tests.support.servers.declared_servers import HOST, SentinelSet
+from tests.support.servers.patroni_servers import MISSING
+from tests.support.servers.redis_servers import PASSWORD
+from tests.support.user_commands import holds, written
 
 
 def metric(folder, name):

@@ -27,10 +27,10 @@ from chaosblink.products.postgresql._disk import PostgresqlDisk
 from chaosblink.products.redis._disk import RedisDisk
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
-from tests.hosts import newest_servers, patroni_servers
-from tests.hosts.claims import free_port
-from tests.hosts.support import call, in_use, inject, injected, repeated, timer_of, written
-from tests.hosts.vault_servers import QUIET, Vaults
+from tests.support.claims import free_port
+from tests.support.servers import newest_servers, patroni_servers
+from tests.support.servers.vault_servers import QUIET, Vaults
+from tests.support.user_commands import call, in_use, inject, injected, repeated, timer_of, written
 
 pytestmark = pytest.mark.skipif(os.geteuid() or not shutil.which("strace"), reason="needs root and strace")
 both_ways = pytest.mark.parametrize("way", ["real", "ours"])

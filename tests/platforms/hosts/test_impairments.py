@@ -20,13 +20,14 @@ from chaosblink.platforms.hosts.shell import script
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
-from tests.hosts import support, test_machines
-from tests.hosts.claims import free_port
-from tests.hosts.redis_servers import PASSWORD, until_steady
-from tests.hosts.support import chaosblink, in_use, inject, injected, one_round, timer_of
+from tests.support import user_commands
+from tests.support.claims import free_port
+from tests.support.hosts import over_ssh
+from tests.support.servers.redis_servers import PASSWORD, until_steady
+from tests.support.user_commands import chaosblink, in_use, inject, injected, one_round, timer_of
 
-machines, file = test_machines.machines, test_machines.file
-pytestmark = [test_machines.pytestmark, pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")]
+machines, file = over_ssh.machines, over_ssh.file
+pytestmark = [over_ssh.pytestmark, pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")]
 
 
 def client(address):
@@ -90,13 +91,13 @@ def test_a_leader_is_not_killed_while_one_follower_keeps_up(file, monkeypatch):
 def test_packet_loss_drops_some_packets_and_not_all(machines, file, tool, monkeypatch):
     use(tool, monkeypatch)
     with in_use(file) as target, injected(target, "packet-loss", "redis/replica", percent=20) as effect:
-        victim, connected = test_machines.hit(target, effect), 0
+        victim, connected = over_ssh.hit(target, effect), 0
         for _ in range(50):
             with suppress(TimeoutError), socket.create_connection((victim.address, victim.port), 0.1):
                 connected += 1
         assert 15 < connected < 47
         sends = f"for _ in {{1..50}}; do echo >/dev/udp/{machines.network}.1/{free_port()}; done"  # none may be refused
-        support.call(*machines.inside(effect.victims[0].place["server"]), "bash", "-ec", sends)
+        user_commands.call(*machines.inside(effect.victims[0].place["server"]), "bash", "-ec", sends)
 
 
 @pytest.mark.long
@@ -154,25 +155,25 @@ def test_a_plug_ins_script_gets_a_proof_and_a_timer(file, tmp_path, monkeypatch)
 
 @pytest.mark.long
 @pytest.mark.usefixtures("writing")
-@pytest.mark.parametrize("fault", support.IMPAIRMENTS)
+@pytest.mark.parametrize("fault", user_commands.IMPAIRMENTS)
 def test_the_timer_undoes_the_fault_of_a_killed_run(machines, file, fault):
     def is_active(victim):
         return "chaosblink" in machines.rules(victim.place["server"]) or bool(tracer_of(victim.pid))
 
-    support.killed_in_a_fault(file, "redis/master", is_active, *support.IMPAIRMENTS[fault])
+    user_commands.killed_in_a_fault(file, "redis/master", is_active, *user_commands.IMPAIRMENTS[fault])
 
 
 @pytest.mark.long
 def test_a_kill_after_lag_loses_writes(file):
     done, _, verdicts = one_round(file, "redis-master-lag-kill")
-    assert support.is_proven(verdicts), done.stdout
+    assert user_commands.is_proven(verdicts), done.stdout
     assert verdicts["nothing-acknowledged-is-lost"] == "fail"
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(("seconds", "verdict"), [(0.3, "pass"), (6, "fail")])
 def test_only_a_blip_that_outlasts_the_timeout_causes_a_failover(machines, file, seconds, verdict):
-    support.written(
+    user_commands.written(
         file.parent, machines.content | {"experiments": {"*-blip": {"configuration": {"seconds": seconds}}}}
     )
     done, _, verdicts = one_round(file, "redis-master-blip")

@@ -12,8 +12,8 @@ import pytest
 
 from chaosblink.locations import ROOT
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.support import chaosblink, written
+from tests.support.claims import free_port
+from tests.support.user_commands import chaosblink, written
 
 STORE = """
 import chaosblink_etcd as etcd

@@ -10,7 +10,7 @@ from chaosblink.instances import Service
 from chaosblink.platforms import logs
 from chaosblink.runs import evidence
 from chaosblink.text_files import FileError
-from tests.hosts.support import in_use, written
+from tests.support.user_commands import in_use, written
 
 SECRET = "s3/cr et"
 

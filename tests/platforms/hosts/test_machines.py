@@ -1,12 +1,8 @@
 """Redis with Sentinel on three machines behind a real sshd, as a user who needs sudo."""
 
-import os
 import re
-import shutil
 import socket
 import subprocess
-import tempfile
-from pathlib import Path
 
 import pytest
 
@@ -14,34 +10,19 @@ from chaosblink.injection import driver
 from chaosblink.platforms.hosts import process, shell
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.waiting import until
-from tests.hosts import support
-from tests.hosts.redis_servers import PASSWORD, Machines, until_steady
-from tests.hosts.support import chaosblink, in_use, inject, injected, one_round, timer_of, written
-
-MISSING = [name for name in ("sshd", "sudo", "nft", "ip", "redis-server") if not shutil.which(name)]
-pytestmark = pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs root and programs: {MISSING}")
-
-
-@pytest.fixture(scope="module")
-def machines():
-    with tempfile.TemporaryDirectory() as folder, Machines(Path(folder)).running() as running:
-        yield running
-
-
-@pytest.fixture
-def file(machines, tmp_path):
-    until_steady(machines.sentinels)
-    return written(tmp_path, machines.content)
+from tests.support import user_commands
+from tests.support.hosts.over_ssh import file as file
+from tests.support.hosts.over_ssh import hit
+from tests.support.hosts.over_ssh import machines as machines
+from tests.support.hosts.over_ssh import pytestmark as pytestmark
+from tests.support.servers.redis_servers import PASSWORD
+from tests.support.user_commands import chaosblink, in_use, inject, injected, one_round, timer_of, written
 
 
 def answers(instance, prefix=()):
     """Return whether a server answers this machine, or the one that the prefix enters."""
     words = [*prefix, "timeout", "1", "redis-cli", "-h", instance.address, "-p", str(instance.port), "ping"]
     return b"NOAUTH" in subprocess.run(words, capture_output=True, check=False).stdout
-
-
-def hit(target, effect):
-    return next(each for each in target.instances() if each.name == effect.victims[0].instance)
 
 
 def test_the_first_run_lists_the_servers_and_changes_nothing_unasked(file):
@@ -112,14 +93,14 @@ def test_an_unknown_host_key_is_not_accepted(machines, tmp_path):
 )
 def test_a_round_breaks_the_master_and_reports(machines, file, tmp_path, fault):
     done, folder, verdicts = one_round(file, f"redis-master-{fault}")
-    assert support.is_proven(verdicts), done.stdout
-    assert not support.holds(folder, PASSWORD) + support.holds(tmp_path, PASSWORD)
+    assert user_commands.is_proven(verdicts), done.stdout
+    assert not user_commands.holds(folder, PASSWORD) + user_commands.holds(tmp_path, PASSWORD)
     assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)
 
 
 @pytest.mark.long
 def test_a_run_that_is_killed_in_a_partition_leaves_nothing(machines, file):
-    victim = support.killed_in_a_partition(
+    victim = user_commands.killed_in_a_partition(
         file, "redis/master", lambda victim: "chaosblink" in machines.rules(victim.place["server"])
     )
     socket.create_connection((machines.addresses[victim.place["server"]], 6379), timeout=5).close()

@@ -11,11 +11,11 @@ import pytest
 import yaml
 
 from chaosblink.maintenance import _sight
-from tests.hosts import moving_servers
-from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
-from tests.hosts.support import chaosblink, holds, in_use, written
-from tests.hosts.test_pytest_plugin import session
-from tests.hosts.vault_servers import BAO, Vaults
+from tests.support.hosts.users_session import session
+from tests.support.servers import moving_servers
+from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.support.servers.vault_servers import BAO, Vaults
+from tests.support.user_commands import chaosblink, holds, in_use, written
 
 pytestmark = [pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server"), pytest.mark.long]
 CARELESS = """
@@ -36,7 +36,7 @@ def servers():
     script = "kill -9 $(cat servers/r3/redis.pid); sleep 1; setsid -f redis-server $PWD/servers/r3/redis.conf"
     return [types.SimpleNamespace(name="r3", restart=lambda: subprocess.run(["sh", "-c", script], check=True))]
 """
-GUIDE = Path(__file__).parents[2] / "docs/guides/maintenance.md"
+GUIDE = Path(__file__).parents[3] / "docs/guides/maintenance.md"
 
 
 @pytest.fixture

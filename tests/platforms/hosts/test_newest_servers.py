@@ -12,8 +12,9 @@ from chaosblink.injection.on_hosts import FAULTS
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
-from tests.hosts import newest_servers, patroni_servers, redis_servers, support
-from tests.hosts.support import in_use, injected, one_round, repeated, written
+from tests.support import user_commands
+from tests.support.servers import newest_servers, patroni_servers, redis_servers
+from tests.support.user_commands import in_use, injected, one_round, repeated, written
 
 pytestmark = pytest.mark.long
 KEEP_THE_LEADER = ("lag", "packet-loss", "slow-disk")
@@ -82,4 +83,4 @@ def test_a_round_is_judged_and_names_the_versions(servers, tmp_path):
     with in_use(file) as target:
         assert all(components.of(target, kind).version().startswith(("18.", "Valkey 9.")) for kind in content)
     done, _, verdicts = one_round(file, f"{store}-{components.KNOWN[store].leading}-kill")
-    assert support.is_proven(verdicts), done.stdout
+    assert user_commands.is_proven(verdicts), done.stdout

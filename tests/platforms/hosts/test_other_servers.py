@@ -23,9 +23,9 @@ from chaosblink.platforms.hosts.process import Process
 from chaosblink.runs import file_choice, refusals, taking_away, without
 from chaosblink.runs.options import Options
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.redis_servers import Machines, until_steady
-from tests.hosts.support import chaosblink, in_use, is_proven, one_round, written
+from tests.support.claims import free_port
+from tests.support.servers.redis_servers import Machines, until_steady
+from tests.support.user_commands import chaosblink, in_use, is_proven, one_round, written
 
 MISSING = [name for name in ("sshd", "sudo", "nft", "ip", "redis-server") if not shutil.which(name)]
 

@@ -15,11 +15,11 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import lifelines, reach, rules, server, shell
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.waiting import until
-from tests.hosts import test_machines
-from tests.hosts.redis_servers import SSH_PORT, until_steady
-from tests.hosts.support import call, in_use, inject, injected, written
+from tests.support.hosts import over_ssh
+from tests.support.servers.redis_servers import SSH_PORT, until_steady
+from tests.support.user_commands import call, in_use, inject, injected, written
 
-pytestmark, machines = test_machines.pytestmark, test_machines.machines
+pytestmark, machines = over_ssh.pytestmark, over_ssh.machines
 RELAY = [sys.executable, "-IS", Path(__file__).with_name("relay.py")]
 VICTIM, PEER, SELECTOR = "r3", "r2", "redis/=redis-r3"
 

@@ -30,11 +30,11 @@ from chaosblink.products.postgresql._failover import apis
 from chaosblink.products.redis.store import sentinel_client
 from chaosblink.text_files import FileError
 from chaosblink.waiting import until
-from tests.hosts import moving_servers, postgresql_servers
-from tests.hosts.claims import free_port
-from tests.hosts.patroni_servers import MISSING
-from tests.hosts.support import written
-from tests.hosts.test_from_address import answer, command, described, refusal
+from tests.support.claims import free_port
+from tests.support.hosts.from_address import answer, command, described, refusal
+from tests.support.servers import moving_servers, postgresql_servers
+from tests.support.servers.patroni_servers import MISSING
+from tests.support.user_commands import written
 
 HERE, PASSWORD = "127.0.0.1", "Hunter22"
 needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")

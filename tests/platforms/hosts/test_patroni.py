@@ -3,74 +3,23 @@
 import os
 import shutil
 import subprocess
-import tempfile
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 import yaml
 
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
-from chaosblink.locations import ROOT
 from chaosblink.waiting import until
-from tests.hosts import support
-from tests.hosts.support import CHAOSBLINK, call, chaosblink, in_use, inject, injected, one_round, timer_of
+from tests.support import user_commands
+from tests.support.hosts.podman import EXAMPLE, IMAGE, PASSWORD
+from tests.support.hosts.podman import podman as podman
+from tests.support.user_commands import CHAOSBLINK, call, chaosblink, in_use, inject, injected, one_round, timer_of
 
-EXAMPLE, IMAGE, PASSWORD = ROOT / "examples" / "patroni", "localhost/chaosblink-patroni", "pw-of-the-patroni-test"
 MISSING = [name for name in ("podman", "runc", "mmdebstrap", "docker-compose", "nft") if not shutil.which(name)]
 pytestmark = [
     pytest.mark.long,
     pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs root and programs: {MISSING}"),
 ]
-CONTAINERS_CONF = """
-[containers]
-default_ulimits = ["nofile=20000:20000", "nproc=20000:20000"]
-log_driver = "k8s-file"
-[engine]
-cgroup_manager = "cgroupfs"
-events_logger = "file"
-runtime = "runc"
-lock_type = "file"
-tmp_dir = "{folder}/libpod"
-[network]
-network_backend = "netavark"
-firewall_driver = "iptables"
-network_config_dir = "{folder}/networks"
-default_subnet_pools = [{{"base" = "198.18.0.0/16", "size" = 24}}]
-"""
-STORAGE_CONF = '[storage]\ndriver = "overlay"\ngraphroot = "{folder}/store"\nrunroot = "{folder}/run"\n'
-
-
-@pytest.fixture(scope="module")
-def podman():
-    """Yield the variables that lead to a Podman with the example's image. CONTAINERS_STORAGE_CONF keeps a store."""
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
-        variables = {"DOCKER_HOST": f"unix://{folder}/socket", "PATRONI_PASSWORD": PASSWORD}
-        if "CONTAINERS_STORAGE_CONF" not in os.environ:
-            for name, text in {"CONTAINERS_CONF": CONTAINERS_CONF, "CONTAINERS_STORAGE_CONF": STORAGE_CONF}.items():
-                (folder / name).write_text(text.format(folder=folder))
-                variables[name] = str(folder / name)
-            stack.callback(subprocess.run, ["umount", "--quiet", folder / "store" / "overlay"], check=False)
-        environment = os.environ | variables
-        if not call("podman", "images", "--quiet", IMAGE, env=environment):
-            call("mmdebstrap", "--variant=minbase", "bookworm", folder / "debian.tar")
-            call("podman", "import", folder / "debian.tar", "localhost/debian", env=environment)
-            call(
-                "podman",
-                "build",
-                "--network=host",
-                "--build-arg=BASE=localhost/debian",
-                "-t",
-                IMAGE,
-                EXAMPLE,
-                env=environment,
-            )
-        words = ["podman", "system", "service", "--time=0", variables["DOCKER_HOST"]]
-        service = stack.enter_context(subprocess.Popen(words, env=environment))
-        stack.callback(service.terminate)
-        until((folder / "socket").exists, 60, "Podman's service listens")
-        yield variables
 
 
 def test_one_command_shows_the_lost_writes_and_names_the_setting(podman):
@@ -158,8 +107,8 @@ class TestRunningServers:
     @pytest.mark.parametrize("fault", ["kill", "freeze"])
     def test_a_round_breaks_the_primary_and_reports(self, file, tmp_path, fault):
         done, folder, verdicts = one_round(file, f"postgresql-primary-{fault}")
-        assert support.is_proven(verdicts), done.stdout
-        assert not support.holds(folder, PASSWORD) + support.holds(tmp_path, PASSWORD)
+        assert user_commands.is_proven(verdicts), done.stdout
+        assert not user_commands.holds(folder, PASSWORD) + user_commands.holds(tmp_path, PASSWORD)
 
     def test_with_failsafe_mode_etcd_is_no_single_point_of_failure(self, file):
         patronictl(os.environ, "edit-config", "--force", "-sfailsafe_mode=true")
@@ -167,25 +116,25 @@ class TestRunningServers:
             done, _, verdicts = one_round(file, "server-patroni-etcd-kill")
         finally:
             patronictl(os.environ, "edit-config", "--force", "-sfailsafe_mode=false")
-        assert support.is_proven(verdicts), done.stdout
+        assert user_commands.is_proven(verdicts), done.stdout
         assert "\nSingle points of failure: none found\nUsers were served without: patroni-etcd\n" in done.stdout
 
     def test_a_run_that_is_killed_in_a_partition_leaves_nothing(self, file):
-        support.killed_in_a_partition(file, "postgresql/primary", is_cut_off)
+        user_commands.killed_in_a_partition(file, "postgresql/primary", is_cut_off)
 
-    @pytest.mark.parametrize("fault", support.IMPAIRMENTS)
+    @pytest.mark.parametrize("fault", user_commands.IMPAIRMENTS)
     def test_the_timer_undoes_the_fault_of_a_killed_run(self, file, fault):
         def is_active(victim):
             return is_cut_off(victim) or bool(tracer_of(victim.pid))
 
-        support.killed_in_a_fault(file, "postgresql/primary", is_active, *support.IMPAIRMENTS[fault])
+        user_commands.killed_in_a_fault(file, "postgresql/primary", is_active, *user_commands.IMPAIRMENTS[fault])
 
     @pytest.mark.parametrize(("synchronous", "verdict"), [(False, "fail"), (True, "pass")])
     def test_lag_loses_writes_unless_commits_wait_for_a_standby(self, file, synchronous, verdict):
         patronictl(os.environ, "edit-config", "--force", f"-ssynchronous_mode={synchronous}")
         until(lambda: ("Sync Standby" in patronictl(os.environ, "list")) == synchronous, 60, "it applies", every=2)
         done, _, verdicts = one_round(file, "postgresql-primary-lag-kill")
-        assert support.is_proven(verdicts), done.stdout
+        assert user_commands.is_proven(verdicts), done.stdout
         assert verdicts["nothing-acknowledged-is-lost"] == verdict
 
 

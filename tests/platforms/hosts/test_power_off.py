@@ -14,10 +14,12 @@ from chaosblink.platforms.hosts import consent
 from chaosblink.platforms.selectors import resolve
 from chaosblink.products.postgresql.description import ADVICE
 from chaosblink.waiting import until
-from tests.hosts import patroni_servers, redis_servers, support, test_machines
-from tests.hosts.support import call, in_use, inject, injected, is_silent, one_round, written
+from tests.support import user_commands
+from tests.support.hosts import over_ssh
+from tests.support.servers import patroni_servers, redis_servers
+from tests.support.user_commands import call, in_use, inject, injected, is_silent, one_round, written
 
-pytestmark, machines, file = test_machines.pytestmark, test_machines.machines, test_machines.file
+pytestmark, machines, file = over_ssh.pytestmark, over_ssh.machines, over_ssh.file
 BOTH = "redis/=redis-r3 and sentinel/=sentinel-r3"
 
 
@@ -36,7 +38,7 @@ def test_the_servers_of_a_machine_die_in_silence_and_start_again(file):
 @pytest.mark.long
 def test_a_kill_does_not_pass_as_silence(file):
     with in_use(file) as target, injected(target, "kill", "redis/=redis-r3", stays_down=True) as effect:
-        victim = test_machines.hit(target, effect)
+        victim = over_ssh.hit(target, effect)
         with pytest.raises(FaultError, match="redis-r3 is not silent"):
             check_silent(victim)
 
@@ -72,7 +74,7 @@ def test_the_timer_ends_the_power_off_of_a_killed_run(machines, file):
     def is_off(victim):
         return "chaosblink" in machines.rules(victim.place["server"])
 
-    support.killed_in_a_fault(file, "redis/replica", is_off, "power_off", {})
+    user_commands.killed_in_a_fault(file, "redis/replica", is_off, "power_off", {})
 
 
 @pytest.mark.long
@@ -80,7 +82,7 @@ def test_the_timer_ends_the_power_off_of_a_killed_run(machines, file):
 def test_a_round_proves_it(machines, file, subject):
     written(file.parent, machines.content | {"groups": {"zone": ["redis-r2", "sentinel-r3"]}})
     done, _, verdicts = one_round(file, f"{subject}-power-off")
-    assert support.is_proven(verdicts), done.stdout
+    assert user_commands.is_proven(verdicts), done.stdout
 
 
 @pytest.mark.long

@@ -18,10 +18,10 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec
 from chaosblink.waiting import until
-from tests.hosts import support
-from tests.hosts.claims import free_port
-from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
-from tests.hosts.support import call, in_use, injected, one_round, written
+from tests.support import user_commands
+from tests.support.claims import free_port
+from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.support.user_commands import call, in_use, injected, one_round, written
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 needs_haproxy = pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")
@@ -114,4 +114,4 @@ def test_a_partition_spares_the_proxy_unless_the_file_says_otherwise(behind_prox
 @pytest.mark.parametrize("fault", ["kill", "freeze", pytest.param("isolate", marks=needs_root)])
 def test_a_round_breaks_the_master_and_reports(file, fault):
     done, _, verdicts = one_round(file, f"redis-master-{fault}")
-    assert support.is_proven(verdicts), done.stdout
+    assert user_commands.is_proven(verdicts), done.stdout

@@ -1,13 +1,9 @@
 """The fixture `chaos` in a user's project, on real Redis servers: the guide's examples, and every way of ending."""
 
 import json
-import os
 import re
 import shutil
 import signal
-import subprocess
-import sys
-from contextlib import contextmanager
 from pathlib import Path
 
 import psutil
@@ -21,13 +17,12 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.report.outcome import decide
 from chaosblink.waiting import until
-from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
-from tests.hosts.support import holds, written
+from tests.support.hosts.users_session import session
+from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.support.user_commands import holds, written
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
-GUIDE = Path(__file__).parents[2] / "docs/guides/pytest.md"
-PYTHON = os.environ.get("PROJECT_PYTHON", sys.executable)
-"""The Python of the user's project; name another to try pytest-chaosblink there."""
+GUIDE = Path(__file__).parents[3] / "docs/guides/pytest.md"
 SHOP = """
 import pytest, redis
 
@@ -103,20 +98,6 @@ def file(tmp_path):
         until_steady(sentinels)
         (tmp_path / "conftest.py").write_text(SHOP.format(sentinels=sentinels, password=PASSWORD))
         yield written(tmp_path, content)
-
-
-@contextmanager
-def session(file, tests, *options):
-    file.with_name("test_it.py").write_text(tests)
-    words = [PYTHON, "-m", "pytest", f"--chaos-platform={file.name}", "-ra", *options]
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job would hand on SIG_IGN
-    with psutil.Popen(words, cwd=file.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-        signal.signal(signal.SIGINT, before)
-        try:
-            yield process
-        finally:
-            if process.poll() is None:
-                process.kill()
 
 
 def output(process):

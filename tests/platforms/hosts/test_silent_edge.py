@@ -18,13 +18,13 @@ from chaosblink.products.postgresql.description import ADVICE as POSTGRESQL
 from chaosblink.products.redis.description import ADVICE as REDIS
 from chaosblink.products.vault.description import ADVICE as VAULT
 from chaosblink.waiting import until
-from tests.hosts import test_machines
-from tests.hosts.patroni_servers import AS_POSTGRES, BIN
-from tests.hosts.redis_servers import PASSWORD
-from tests.hosts.support import call
-from tests.hosts.vault_servers import BAO, QUIET
+from tests.support.hosts import over_ssh
+from tests.support.servers.patroni_servers import AS_POSTGRES, BIN
+from tests.support.servers.redis_servers import PASSWORD
+from tests.support.servers.vault_servers import BAO, QUIET
+from tests.support.user_commands import call
 
-machines = test_machines.machines
+machines = over_ssh.machines
 GUIDE = (ROOT / "docs/guides/applications.md").read_text().partition("## Clients outside the cluster")[2]
 ADVISED = re.search(r"```python\n(.*?)```", GUIDE, re.DOTALL)[1]
 STOCK = """
@@ -114,7 +114,7 @@ def seconds_until_served(request):
 
 
 @pytest.mark.long
-@test_machines.pytestmark
+@over_ssh.pytestmark
 @pytest.mark.skipif(not (BAO and shutil.which("haproxy") and shutil.which(f"{BIN}/initdb")), reason="needs the servers")
 def test_advised_clients_leave_a_silent_edge_and_stock_clients_hang(machines, edges):
     nft = [*machines.inside("r2"), "nft"]

@@ -6,9 +6,9 @@ import pytest
 import redis
 
 from chaosblink.runs._readiness import _size
-from tests.hosts import postgresql_servers, redis_servers
-from tests.hosts.patroni_servers import MISSING
-from tests.hosts.support import in_use, written
+from tests.support.servers import postgresql_servers, redis_servers
+from tests.support.servers.patroni_servers import MISSING
+from tests.support.user_commands import in_use, written
 
 pytestmark = pytest.mark.long
 ROWS = "TABLE jobs AS SELECT id, repeat('x', 1000) AS body FROM generate_series(1, 15000) id"

@@ -16,13 +16,14 @@ from chaosblink.injection import driver
 from chaosblink.injection.agent import node, partition
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.waiting import until
-from tests.hosts import emulated_machine, test_machines
-from tests.hosts.emulated_machine import EMULATED, MISSING, WithEmulated
-from tests.hosts.redis_servers import SSH_PORT
-from tests.hosts.support import in_use, inject, injected, one_round, written
+from tests.support.hosts import over_ssh
+from tests.support.servers import emulated_machine
+from tests.support.servers.emulated_machine import EMULATED, MISSING, WithEmulated
+from tests.support.servers.redis_servers import SSH_PORT
+from tests.support.user_commands import in_use, inject, injected, one_round, written
 
-pytestmark = [pytest.mark.long, test_machines.pytestmark, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
-file = test_machines.file
+pytestmark = [pytest.mark.long, over_ssh.pytestmark, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
+file = over_ssh.file
 VICTIM, MS = f"redis/=redis-{EMULATED}", 300
 STATE = "tc qdisc show; nft list ruleset | grep chaosblink || :; ls /tmp /sys/fs/cgroup | grep chaosblink || :"
 

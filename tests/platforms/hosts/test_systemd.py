@@ -7,10 +7,11 @@ from chaosblink.injection import driver
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.waiting import until
-from tests.hosts import docker_daemon, support
-from tests.hosts.docker_daemon import IMAGE, PREFIX
-from tests.hosts.redis_servers import until_steady
-from tests.hosts.support import call, chaosblink, in_use, inject, injected, one_round, written
+from tests.support import user_commands
+from tests.support.servers import docker_daemon
+from tests.support.servers.docker_daemon import IMAGE, PREFIX
+from tests.support.servers.redis_servers import until_steady
+from tests.support.user_commands import call, chaosblink, in_use, inject, injected, one_round, written
 
 pytestmark = docker_daemon.MARKS
 ADDRESSES = {f"m{n}": f"{PREFIX}.1{n}" for n in (1, 2, 3)}
@@ -93,7 +94,7 @@ def logged_out(docker, machine):
 @pytest.mark.parametrize("fault", ["kill", "freeze", "isolate"])
 def test_a_round_breaks_the_master_and_reports(file, fault):
     done, _, verdicts = one_round(file, f"redis-master-{fault}")
-    assert support.is_proven(verdicts), done.stdout
+    assert user_commands.is_proven(verdicts), done.stdout
 
 
 @pytest.mark.parametrize("fault", ["kill", "stop"])

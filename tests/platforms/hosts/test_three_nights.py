@@ -11,8 +11,8 @@ import pytest
 import redis
 import yaml
 
-from tests.hosts.redis_servers import on_loopback, until_steady
-from tests.hosts.support import chaosblink, written
+from tests.support.servers.redis_servers import on_loopback, until_steady
+from tests.support.user_commands import chaosblink, written
 
 KILL = "redis-master-kill"
 
@@ -20,7 +20,7 @@ KILL = "redis-master-kill"
 @pytest.mark.long
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 def test_the_second_night_passes_and_a_tripled_outage_fails_the_third(tmp_path, monkeypatch):
-    guide = (Path(__file__).parents[2] / "docs/guides/ci.md").read_text()
+    guide = (Path(__file__).parents[3] / "docs/guides/ci.md").read_text()
     words, rates = shlex.split(re.search(r"\* \* \* .*chaosblink (run .*)", guide)[1]), re.search("rates: .*", guide)[0]
     monkeypatch.chdir(tmp_path)
     with on_loopback(tmp_path) as (content, sentinels):

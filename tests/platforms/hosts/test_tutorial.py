@@ -9,9 +9,9 @@ import pytest
 import yaml
 
 from chaosblink.locations import ROOT
-from tests.hosts.support import CHAOSBLINK, call
-from tests.hosts.test_patroni import EXAMPLE
-from tests.hosts.test_patroni import podman as podman
+from tests.support.hosts.podman import EXAMPLE
+from tests.support.hosts.podman import podman as podman
+from tests.support.user_commands import CHAOSBLINK, call
 
 PAGE = (ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
 INSTALL, UP, ASK, LOSE, CHANGE, KEEP, DOWN = re.findall(r"(?s)```sh\n(.*?)```", PAGE)  # INSTALL is not run

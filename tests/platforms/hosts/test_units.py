@@ -11,7 +11,7 @@ from chaosblink.faults import FaultError
 from chaosblink.injection import driver
 from chaosblink.platforms import processes
 from chaosblink.platforms.hosts import process, shell
-from tests.hosts.support import in_use, inject, injected, written
+from tests.support.user_commands import in_use, inject, injected, written
 
 pytestmark = pytest.mark.skipif(bool(os.geteuid()), reason="units need root")
 SYSTEMCTL = """#!/bin/sh

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.platforms.platform_file import schema
 from chaosblink.schemas import problems
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 Json = dict[str, Any]
 CNPG = {"cnpg.io/cluster": "shop", "cnpg.io/podRole": "instance", "app.kubernetes.io/component": "database"}

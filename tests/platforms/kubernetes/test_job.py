@@ -17,7 +17,7 @@ from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.execution import Reader
 from chaosblink.runs import jobs
-from tests.platforms.kubernetes import fake_api
+from tests.support.kubernetes import fake_api
 
 PODS = "/api/v1/namespaces/chaosblink/pods"
 SYSTEM = "/api/v1/namespaces/kube-system"

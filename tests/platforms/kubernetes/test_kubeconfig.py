@@ -10,7 +10,7 @@ import yaml
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import kubeconfig
 from chaosblink.platforms.kubernetes.api import of_context
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 
 def change(folder, part, content):

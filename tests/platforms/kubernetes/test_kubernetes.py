@@ -25,8 +25,8 @@ from chaosblink.platforms.kubernetes import api as api_calls
 from chaosblink.platforms.kubernetes import listing, names
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.waiting import until
-from tests.platforms.kubernetes import fake_api
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes import fake_api
+from tests.support.kubernetes.fake_api import CONTEXT
 
 # --- the guard
 

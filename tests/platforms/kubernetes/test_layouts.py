@@ -8,7 +8,7 @@ import pytest
 
 from blinkchamber.cluster import layouts
 from blinkchamber.cluster.target import ReleaseTarget
-from tests.platforms.kubernetes.fake_api import pod, workload
+from tests.support.kubernetes.fake_api import pod, workload
 
 NAME, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"
 CHARTS = {

@@ -21,7 +21,7 @@ from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.runs import jobs
 from chaosblink.waiting import until
-from tests.platforms.kubernetes.test_execution import PLACE, STATUS, STDOUT, ExecApi
+from tests.support.kubernetes.exec_api import PLACE, STATUS, STDOUT, ExecApi
 
 PODS = "/api/v1/namespaces/chaosblink/pods"
 

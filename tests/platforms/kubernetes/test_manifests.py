@@ -15,7 +15,7 @@ from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.manifests import Applier
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 
 def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:

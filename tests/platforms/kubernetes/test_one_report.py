@@ -23,8 +23,8 @@ from chaosblink.judgement.verdicts import Verdict, read_verdicts
 from chaosblink.locations import ROOT
 from chaosblink.runs import run_folder
 from chaosblink.runs.options import Options
-from tests.platforms.kubernetes.fake_api import CONTEXT
 from tests.support import synthetic_run
+from tests.support.kubernetes.fake_api import CONTEXT
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Later, of_context
 from chaosblink.platforms.kubernetes.execution import execute
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 POD = "/api/v1/namespaces/shop/pods/orders-0"
 BUSY = 429, {"message": "Too many requests, please try again later."}

@@ -7,7 +7,7 @@ import pytest
 from blinkchamber.cluster.watched import Watched, items
 from chaosblink.platforms.kubernetes import api as client
 from chaosblink.waiting import until
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 PATH = "/api/v1/namespaces/shop/pods"
 

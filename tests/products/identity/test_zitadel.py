@@ -19,8 +19,8 @@ from chaosblink.history import FORM_LOGINS, read_operations
 from chaosblink.products.identity.login_path import LoginPath
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.sessions import Sessions
-from tests.clients.conftest import HERE
-from tests.clients.fake_identity import Fake, serving
+from tests.support.servers.fake_identity import Fake, serving
+from tests.support.servers.loopback import HERE
 
 HELD = {"client_id": "1", "api_client_id": "2", "login_client_id": "3", "token": "t", "api_secret": "s"}
 

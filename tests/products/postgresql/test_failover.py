@@ -9,7 +9,7 @@ from chaosblink.instances import Service
 from chaosblink.products.postgresql._failover import apis, takeover
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.description import PostgresqlEntry
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
 
 
 @pytest.mark.parametrize(

@@ -2,16 +2,13 @@
 
 import json
 import os
-import random
 import re
 import shutil
 import signal
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -20,19 +17,14 @@ from chaosblink.components.advice import Failure
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.description import ADVICE
 from chaosblink.waiting import until
-from tests.accuracy.postgresql_clusters import HBA, Patroni, Repmgr
-from tests.hosts.patroni_servers import MISSING, PATH
-from tests.hosts.rule_checks import Rules
+from tests.support.hosts.postgresql_fixes import running
+from tests.support.rule_checks import Rules
+from tests.support.servers.patroni_servers import MISSING, PATH
+from tests.support.servers.postgresql_clusters import HBA, Patroni, Repmgr
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(MISSING), reason="needs PostgreSQL, Patroni and etcd")]
 SLOWEST_COMMIT_S = 5
 NAMES = "synchronous_standby_names"
-
-
-@contextmanager
-def running(case):
-    with tempfile.TemporaryDirectory() as folder, case.running(Path(folder), random.Random(1)) as cluster:
-        yield cluster
 
 
 @contextmanager

@@ -9,7 +9,7 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Service
 from chaosblink.products.postgresql._failover import etcd, known, repmgr
 from chaosblink.products.postgresql._failover.repmgr_conf import Files
-from tests.platforms.described.provider import serving
+from tests.support.servers.provider import serving
 
 
 def names(found):

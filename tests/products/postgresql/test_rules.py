@@ -15,13 +15,14 @@ import pytest
 
 from chaosblink.products.postgresql import _readings
 from chaosblink.waiting import until
-from tests.hosts import forwarding_api, patroni_servers
-from tests.hosts.claims import free_port
-from tests.hosts.patroni_servers import AS_POSTGRES, MISSING, PATH
-from tests.hosts.postgresql_servers import on_loopback, sql
-from tests.hosts.redis_servers import Machines
-from tests.hosts.rule_checks import Rules
-from tests.hosts.support import call, one_round
+from tests.support.claims import free_port
+from tests.support.kubernetes import forwarding_api
+from tests.support.rule_checks import Rules
+from tests.support.servers import patroni_servers
+from tests.support.servers.patroni_servers import AS_POSTGRES, MISSING, PATH
+from tests.support.servers.postgresql_servers import on_loopback, sql
+from tests.support.servers.redis_servers import Machines
+from tests.support.user_commands import call, one_round
 
 pytestmark = pytest.mark.skipif("postgres" in MISSING, reason="needs PostgreSQL")
 needs_patroni = pytest.mark.skipif(bool({"patroni", "etcd"} & {*MISSING}), reason="needs Patroni and etcd")

@@ -8,12 +8,12 @@ import pytest
 from chaosblink import components
 from chaosblink.cli import _conformance
 from chaosblink.waiting import until
-from tests.accuracy.postgresql_clusters import Patroni
-from tests.hosts.patroni_servers import MISSING
-from tests.hosts.rule_checks import Rules
-from tests.hosts.support import holds
-from tests.hosts.test_fixes_postgresql import running
-from tests.hosts.test_from_address import answer, refusal
+from tests.support.hosts.from_address import answer, refusal
+from tests.support.hosts.postgresql_fixes import running
+from tests.support.rule_checks import Rules
+from tests.support.servers.patroni_servers import MISSING
+from tests.support.servers.postgresql_clusters import Patroni
+from tests.support.user_commands import holds
 
 HAPROXY, PASSWORD = shutil.which("haproxy"), "only-for-the-api"
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(MISSING) or not HAPROXY, reason="needs Patroni and HAProxy")]

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.accuracy.postgresql_clusters import Patroni, Repmgr
-from tests.hosts.rule_checks import Rules
+from tests.support.rule_checks import Rules
+from tests.support.servers.postgresql_clusters import Patroni, Repmgr
 
 pytestmark = pytest.mark.long
 RULE = "postgresql-understood"

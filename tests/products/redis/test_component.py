@@ -12,7 +12,8 @@ from chaosblink.injection import driver
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.selectors import SelectorError, resolve
 from chaosblink.waiting import until
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
+from tests.support.servers.process_redis import redis_set as redis_set
 
 
 def test_each_server_reports_its_role(redis_set: ProcessTarget) -> None:

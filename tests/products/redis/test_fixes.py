@@ -9,41 +9,13 @@ from chaosblink.components.advice import Failure
 from chaosblink.products.redis import check
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.waiting import until
-from tests.hosts.declared_servers import SentinelSet, undisturbed
-from tests.hosts.rule_checks import Rules
+from tests.support.hosts.redis_fixes import HARDENED, PATIENT, commands, paste
+from tests.support.rule_checks import Rules
+from tests.support.servers.declared_servers import SentinelSet
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")]
-PATIENT = "sentinel down-after-milliseconds mymaster 25000"
-HARDENED = {
-    "logins": {"redis": ("default", "example")},
-    "settings": {
-        "redis": [
-            "requirepass example\nmasteruser copier\nmasterauth copies\nuser copier on >copies +psync +replconf +ping",
-            "user watcher on >watches &* +multi +slaveof +ping +exec +subscribe +config|rewrite +publish +info +client",
-        ],
-        "sentinel": ["sentinel auth-user mymaster watcher", "sentinel auth-pass mymaster watches", PATIENT],
-    },
-}
 SLOW_REWRITE, APPEND = "CONFIG SET rdb-key-save-delay 15000000", "CONFIG SET appendonly yes"
 GHOSTS = [f"sentinel known-sentinel mymaster 127.0.0.{n} $closed {str(n) * 40}" for n in (1, 2, 3)]
-
-
-def commands(fix):
-    """Yield each command of a fix with a server that it is for."""
-    for clause in fix.split("; "):
-        where = re.search(r"on (([rs]\d(, )?)+)", clause)
-        assert where or "`" not in clause, f"it names no server: {clause}"
-        for name in re.findall(r"[rs]\d", where[1]) if where else ():
-            yield from ((name, each) for each in re.findall("`(.+?)`", clause))
-
-
-def paste(servers, fix, between=lambda _name: True):
-    pasted = list(commands(fix.replace("PASSWORD", "copies").replace("RULES", "on >x +get")))
-    assert pasted, fix
-    with undisturbed(servers):
-        for name, command in pasted:
-            servers.do(f"{name}: {command}")
-            until(lambda: between(name), 60, "the next command may follow")  # noqa: B023
 
 
 @pytest.fixture(scope="module")

@@ -25,8 +25,8 @@ from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.waiting import until
-from tests.clients.conftest import PASSWORD
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
+from tests.support.servers.loopback import PASSWORD
 
 INTERVAL_MS = 10
 AMPLE_MS = 60_000

@@ -21,27 +21,17 @@ import redis
 from chaosblink import plugins
 from chaosblink.components.rules import LOSS, _Calls, rule
 from chaosblink.waiting import until
-from tests.hosts import forwarding_api
-from tests.hosts.claims import free_port
-from tests.hosts.declared_servers import SentinelSet
-from tests.hosts.redis_servers import NAMES, PASSWORD, Machines, on_loopback, until_steady
-from tests.hosts.rule_checks import Rules
-from tests.hosts.support import call, holds, one_round
-from tests.hosts.test_patroni import CONTAINERS_CONF, STORAGE_CONF
+from tests.support.claims import free_port
+from tests.support.hosts.podman import CONTAINERS_CONF, STORAGE_CONF
+from tests.support.hosts.redis_commands import client, send
+from tests.support.kubernetes import forwarding_api
+from tests.support.rule_checks import Rules
+from tests.support.servers.declared_servers import SentinelSet
+from tests.support.servers.redis_servers import NAMES, PASSWORD, Machines, on_loopback, until_steady
+from tests.support.user_commands import call, holds, one_round
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 SOUND = "CONFIG SET appendonly yes min-replicas-to-write 1"
-
-
-def client(content, name, kind="redis"):
-    host, port = content[kind]["processes"][name].split(":")
-    return redis.Redis(host, int(port), password=PASSWORD if kind == "redis" else None, decode_responses=True)
-
-
-def send(content, names, command):
-    for name in names:
-        with client(content, name, "sentinel" if command.startswith("SENTINEL") else "redis") as link:
-            link.execute_command(*(word.strip("'") for word in command.split()))
 
 
 @contextmanager

@@ -6,9 +6,9 @@ import pytest
 
 from chaosblink.products.redis import _failover
 from chaosblink.waiting import until
-from tests.hosts.declared_servers import SentinelSet
-from tests.hosts.rule_checks import Rules
-from tests.hosts.test_fixes_redis import HARDENED, PATIENT, paste
+from tests.support.hosts.redis_fixes import HARDENED, PATIENT, paste
+from tests.support.rule_checks import Rules
+from tests.support.servers.declared_servers import SentinelSet
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")]
 TUNED = [

@@ -9,10 +9,10 @@ import pytest
 
 from chaosblink.products.vault.server import Vault
 from chaosblink.waiting import until
-from tests.hosts.declared_servers import VaultCluster, undisturbed
-from tests.hosts.rule_checks import Rules
-from tests.hosts.support import call
-from tests.hosts.vault_servers import BAO, NAMES, Vaults
+from tests.support.rule_checks import Rules
+from tests.support.servers.declared_servers import VaultCluster, undisturbed
+from tests.support.servers.vault_servers import BAO, NAMES, Vaults
+from tests.support.user_commands import call
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not BAO, reason="needs OpenBao")]
 

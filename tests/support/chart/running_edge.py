@@ -10,7 +10,7 @@ from pathlib import Path
 
 from blinkchamber.local.certificates import Authority
 from blinkchamber.locations import CHART
-from tests.chart.ports import reserved_port
+from tests.support.chart.ports import reserved_port
 
 FILES = CHART / "files" / "edge"
 NOWHERE = "a=127.77.9.9"

@@ -16,8 +16,8 @@ from blinkchamber.cluster import chart_names
 from blinkchamber.helm import Helm
 from chaosblink import yaml_files
 from chaosblink.waiting import until
-from tests.chart.test_upstream_rendered import CHARTS
-from tests.platforms.described.guide import ROOT, blocks
+from tests.support.chart.third_party import CHARTS
+from tests.support.described.guide import ROOT, blocks
 
 NAME, VAULT = "products", "blinkchamber"
 """The cluster, and the namespace that platform/upstream/vault.yaml is written for."""

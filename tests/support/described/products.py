@@ -12,7 +12,7 @@ from typing import Any
 
 from blinkchamber.cluster import chart_names
 from chaosblink.waiting import until
-from tests.platforms.described.cluster import NAME, apply, build, call, kubectl, put, secret
+from tests.support.described.cluster import NAME, apply, build, call, kubectl, put, secret
 
 FILES = Path(__file__).with_name("installations")
 BANK, VALKEY, ETCD = "bank", "valkey", "etcd"

@@ -13,7 +13,7 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
-from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support.kubernetes.fake_api import CONTEXT
 
 HERE = "/api/v1/namespaces/shop"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/shop/endpointslices"

@@ -15,9 +15,9 @@ import pytest
 from blinkchamber.cluster import chart_names
 from chaosblink.locations import RUNS
 from chaosblink.platforms.kubernetes import names
-from tests.platforms.described import cluster
-from tests.platforms.described.cluster import call, kubectl
-from tests.platforms.described.guide import ROOT
+from tests.support.described import cluster
+from tests.support.described.cluster import call, kubectl
+from tests.support.described.guide import ROOT
 
 NODE = f"{cluster.NAME}-control-plane"
 

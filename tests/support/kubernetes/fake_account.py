@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaosblink.platforms import PlatformError
-from tests.platforms.kubernetes.fake_api import FakeApi, Json
-from tests.platforms.kubernetes.fake_deployment import FakeDeployment
+from tests.support.kubernetes.fake_api import FakeApi, Json
+from tests.support.kubernetes.fake_deployment import FakeDeployment
 
 
 @dataclass

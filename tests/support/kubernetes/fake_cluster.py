@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.platforms.kubernetes.fake_api import FakeApi, Json, pod, workload
+from tests.support.kubernetes.fake_api import FakeApi, Json, pod, workload
 
 DATABASE = "/api/v1/namespaces/database/pods"
 IDENTITY = "/api/v1/namespaces/identity/pods"

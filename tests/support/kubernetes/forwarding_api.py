@@ -13,7 +13,7 @@ from kubernetes import client
 from chaosblink.platforms import CONTEXT
 from chaosblink.platforms.kubernetes import _read_only
 from chaosblink.platforms.kubernetes.api import Api
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 ENTRY = {"namespace": "shop", "selector": "app", "secret": "account"}
 

@@ -19,9 +19,9 @@ from redis.retry import Retry
 
 from chaosblink.components.tls import trust
 from chaosblink.waiting import Timeout, repeated, until
-from tests.hosts.claims import free_port
-from tests.hosts.support import call
-from tests.hosts.vault_servers import BAO
+from tests.support.claims import free_port
+from tests.support.servers.vault_servers import BAO
+from tests.support.user_commands import call
 
 HOST = "127.0.0.1"
 KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"

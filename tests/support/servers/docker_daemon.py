@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.waiting import until
-from tests.hosts.support import call
+from tests.support.user_commands import call
 
 IMAGE, NETWORK, PREFIX = "localhost/servers", "servers", "198.19.1"
 PACKAGES = "dbus iproute2 libpam-systemd nftables openssh-server procps redis-sentinel redis-server sudo systemd-sysv"

@@ -6,8 +6,8 @@ import shutil
 import subprocess
 
 from chaosblink.waiting import until
-from tests.hosts.redis_servers import Machines
-from tests.hosts.support import call
+from tests.support.servers.redis_servers import Machines
+from tests.support.user_commands import call
 
 QEMU, EMULATED = "qemu-system-x86_64", "r1"
 MISSING = [name for name in (QEMU, "busybox", "apt-get", "tc", "podman") if not shutil.which(name)]

@@ -11,9 +11,9 @@ import psycopg
 import redis
 
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.redis_servers import PASSWORD
-from tests.hosts.support import call
+from tests.support.claims import free_port
+from tests.support.servers.redis_servers import PASSWORD
+from tests.support.user_commands import call
 
 POSTGRESQL = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
 AS_OWNER = [] if os.geteuid() else ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]

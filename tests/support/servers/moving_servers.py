@@ -20,9 +20,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink import certificates
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
-from tests.hosts.managed_services import AS_OWNER, POSTGRESQL, _started
-from tests.hosts.support import call
+from tests.support.claims import free_port
+from tests.support.servers.managed_services import AS_OWNER, POSTGRESQL, _started
+from tests.support.user_commands import call
 
 NAME = "orders.db.test"
 FIRST, SECOND, FLOATING = "127.0.0.11", "127.0.0.12", "127.0.0.100"

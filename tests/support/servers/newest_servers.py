@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.hosts.support import call
+from tests.support.user_commands import call
 
 CACHE = Path("/var/cache/chaosblink-tests")
 

@@ -16,7 +16,7 @@ import psutil
 import psycopg
 
 from chaosblink.waiting import until
-from tests.hosts.claims import free_port
+from tests.support.claims import free_port
 
 NAMES = ("db1", "db2")
 BIN = max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/bin")

@@ -14,10 +14,10 @@ import psycopg
 import pytest
 
 from chaosblink.waiting import until
-from tests.accuracy.harness import Outcome, within
-from tests.accuracy.postgresql_template import as_postgres, give_to_postgres, patroni_4, template
-from tests.hosts.claims import claimed, free_port
-from tests.hosts.patroni_servers import AS_POSTGRES, BIN, PATH
+from tests.support.claims import claimed, free_port
+from tests.support.servers.outcome import Outcome, within
+from tests.support.servers.patroni_servers import AS_POSTGRES, BIN, PATH
+from tests.support.servers.postgresql_template import as_postgres, give_to_postgres, patroni_4, template
 
 STARTS_S, FAILS_OVER_S, FOLLOWS_S = 180, 60, 60
 HBA = ("host all all 127.0.0.0/8 trust", "host replication all 127.0.0.0/8 trust")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import psycopg
 
-from tests.hosts.claims import free_port
-from tests.hosts.patroni_servers import AS_POSTGRES, BIN
-from tests.hosts.support import call
+from tests.support.claims import free_port
+from tests.support.servers.patroni_servers import AS_POSTGRES, BIN
+from tests.support.user_commands import call
 
 SETTINGS = """
 listen_addresses = '127.0.0.1'

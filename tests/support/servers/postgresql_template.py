@@ -8,7 +8,7 @@ import venv
 from functools import cache
 from pathlib import Path
 
-from tests.hosts.patroni_servers import AS_POSTGRES, PATH
+from tests.support.servers.patroni_servers import AS_POSTGRES, PATH
 
 PATRONI_4 = "4.1.0"
 """It comes from PyPI, and uses the libraries of the installed Patroni 3."""

@@ -10,8 +10,8 @@ from pathlib import Path
 import redis
 
 from chaosblink.waiting import until
-from tests.hosts.claims import claimed, free_port
-from tests.hosts.support import call
+from tests.support.claims import claimed, free_port
+from tests.support.user_commands import call
 
 NAMES = ("r1", "r2", "r3")
 PASSWORD = f"pw-{secrets.token_hex(8)}"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 
 def refused(done: subprocess.CompletedProcess[str]) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.platform.conftest import Cli, verdicts
+from tests.support.running.commands import Cli, verdicts
 
 BROKEN = {
     "sentinel-2": ("sentinel", "sentinels-know-each-other"),

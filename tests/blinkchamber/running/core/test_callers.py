@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.platform.conftest import CHAOSBLINK, SMALL
+from tests.support.running.commands import CHAOSBLINK, SMALL
 
 NOWHERE = "127.0.0.1:1"
 SETTINGS = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 
 @pytest.mark.parametrize(

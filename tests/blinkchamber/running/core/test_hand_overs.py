@@ -21,8 +21,8 @@ from blinkchamber.faults.switching import switch_over
 from chaosblink.instances import Instance
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
-from tests.platform.conftest import Cli
-from tests.platform.core.test_standby_follows import _kill, _log_from_now, _postgresql
+from tests.support.running.commands import Cli
+from tests.support.running.postgresql import _kill, _log_from_now, _postgresql
 
 LOGIN_TAKES_S = 6
 STREAMING = (

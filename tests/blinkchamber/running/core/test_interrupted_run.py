@@ -13,7 +13,7 @@ import pytest
 
 from chaosblink.runs.run_folder import RUNS
 from chaosblink.waiting import until
-from tests.platform.conftest import CHAOSBLINK, Cli
+from tests.support.running.commands import CHAOSBLINK, Cli
 
 EXPERIMENT = "vault-leader-kill"
 

@@ -9,7 +9,7 @@ import pytest
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.locations import RUNS
-from tests.platform.conftest import CHAOSBLINK
+from tests.support.running.commands import CHAOSBLINK
 
 LEADERS = ("vault-leader-kill", "postgresql-primary-kill", "redis-master-kill")
 WITHIN_S = 900

@@ -16,7 +16,7 @@ from chaosblink.platforms import open_target
 from chaosblink.products.identity import sessions
 from chaosblink.products.identity.sessions import Sessions
 from chaosblink.products.postgresql.libpq import for_libpq
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 
 @pytest.fixture

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
-from collections.abc import Callable
-from functools import partial
-from typing import Any
 
 import psutil
 import pytest
 
-from chaosblink.platforms import open_target
 from chaosblink.waiting import until
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
+from tests.support.running.postgresql import _kill, _log_from_now, _postgresql
 
 
 @pytest.mark.long
@@ -44,25 +40,6 @@ def test_the_guard_redirects_a_standby_that_the_promotion_did_not_reach(cli: Cli
     until(lambda: "in repmgrd's place" in said(), 25, f"{standby} follows by itself")
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     assert _postgresql(cli, platform)[standby]["pid"] == servers[standby]["pid"]
-
-
-def _postgresql(cli: Cli, platform: str) -> dict[str, dict[str, Any]]:
-    rows = json.loads(cli("status", "--name", platform, "--json").stdout)["instances"]
-    return {row["name"]: row for row in rows if row["component"] == "postgresql"}
-
-
-def _log_from_now(platform: str, name: str) -> Callable[[], str]:
-    target = open_target(platform)
-    instance = next(each for each in target.instances() if each.name == name)
-    return partial(target.log, instance, target.log_end(instance))
-
-
-def _kill(main: int) -> None:
-    """Kill the main process first, because it would hand over if it were asked to end."""
-    tree = [psutil.Process(main), *psutil.Process(main).children(recursive=True)]
-    for process in tree:
-        with contextlib.suppress(psutil.NoSuchProcess):  # a backend ends with its connection
-            process.kill()
 
 
 def _end_repmgrd(platform: str, instance: str) -> None:

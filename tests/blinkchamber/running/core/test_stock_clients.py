@@ -17,7 +17,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import open_target
 from chaosblink.products.postgresql.applications import make_table, psycopg_pool_client
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 BOUND_MS = 12_000
 

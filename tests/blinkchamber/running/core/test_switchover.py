@@ -14,7 +14,7 @@ import redis
 from chaosblink import components
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 FAILOVER = "redis-cli -h $ADDRESS -p 26379 SENTINEL FAILOVER set-1"
 FAILOVER_S = 3.0

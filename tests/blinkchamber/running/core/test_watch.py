@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.waiting import until
-from tests.platform.conftest import CHAOSBLINK, Cli
+from tests.support.running.commands import CHAOSBLINK, Cli
 
 
 @pytest.mark.long

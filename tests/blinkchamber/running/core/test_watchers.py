@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from chaosblink.platforms import open_target
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 
 @pytest.mark.long

@@ -10,7 +10,7 @@ from blinkchamber.components.monitoring import Receiver
 from blinkchamber.components.vault import Vault
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 pytestmark = pytest.mark.long
 

@@ -13,7 +13,7 @@ from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import open_target
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
-from tests.platform.conftest import Cli
+from tests.support.running.commands import Cli
 
 pytestmark = pytest.mark.long
 

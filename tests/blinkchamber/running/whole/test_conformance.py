@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from tests.platform.conftest import Cli, verdicts
+from tests.support.running.commands import Cli, verdicts
 
 pytestmark = pytest.mark.long
 

@@ -1,4 +1,4 @@
-"""What the tests of the components share: a Redis set with three Sentinels, as processes on loopback addresses."""
+"""A Redis set with three Sentinels, as processes on loopback addresses."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from chaosblink.components import of
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
-from tests.faults.process_target import ProcessTarget
+from tests.support.process_target import ProcessTarget
 
 PASSWORD = "only-for-this-test"
 PORT = 17379

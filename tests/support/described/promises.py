@@ -1,0 +1,17 @@
+"""The promises that a platform file gives an experiment."""
+
+from chaosblink.judgement import promises
+from chaosblink.methods import Description
+from chaosblink.platforms import platform_file
+from chaosblink.runs import file_choice, for_platform
+from chaosblink.runs.options import Options
+from tests.support.described.shop_file import written
+
+
+def promised(folder, text, *names, copies=5, **options):
+    """Return the promises of a run by their ids, as they are read from its folder."""
+    parts = platform_file.read(written(folder, text))
+    chosen = file_choice.experiments(parts, Options(names, **options))
+    found = for_platform.promised(chosen, Description(parts.content), {"postgresql": copies})
+    promises.store(folder, found)
+    return {each.id: each for each in promises.of_run(folder)}
