@@ -65,7 +65,7 @@ def _realm(seen: Seen) -> str:
 
 
 SIGNS = IdentitySigns(
-    images="keycloak|zitadel",
+    images="keycloak|zitadel(-stand-in)?",
     variables={"url": ("KC_HOSTNAME", "KC_HOSTNAME_URL", "ZITADEL_EXTERNALDOMAIN"), "path": ("KC_HTTP_RELATIVE_PATH",)},
     other_keys={"username": ("user",), "password": ("auth",)},
     products=PRODUCTS,

@@ -1,0 +1,3 @@
+image: blinkchamber.test/openbao:local
+replicas: 3
+storage: 1Gi

@@ -1,0 +1,8 @@
+#!/bin/sh
+# Creates the application's user and database. Patroni runs this once, with the new primary's address.
+exec psql --set ON_ERROR_STOP=1 "$1" <<'SQL'
+\getenv name APP_DATABASE
+\getenv password APP_PASSWORD
+CREATE USER :"name" PASSWORD :'password';
+CREATE DATABASE :"name" OWNER :"name";
+SQL
