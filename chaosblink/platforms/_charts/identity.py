@@ -83,7 +83,8 @@ def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]
     facts[IMAGES] = {}
     for image in sorted(set(images)):
         facts[IMAGES].setdefault(image.name, []).append(image.digest)
-    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, text(facts, "versions", "identity"))}
+    servers = " ".join([text(facts, "versions", "identity"), *facts[IMAGES]])
+    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, servers)}
     text_files.write_text(run_folder / RUN, json.dumps(facts, indent=1) + "\n")
 
 
@@ -100,9 +101,9 @@ def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterab
         yield f"OTHER IMAGES: the chart has {', '.join(absent)}, which did not run"
 
 
-def _tested(identity: ChartIdentity, identity_server: str) -> str:
+def _tested(identity: ChartIdentity, servers: str) -> str:
     chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
-    return f"{chart} Identity server: a stand-in, not ZITADEL." if "stand-in" in identity_server else chart
+    return f"{chart} Identity server: a stand-in, not ZITADEL." if "stand-in" in servers else chart
 
 
 def _digest_of(chart: ChartFiles) -> str:
