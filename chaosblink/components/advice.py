@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any, Self
 
 from chaosblink.instances import Instance
@@ -12,6 +13,14 @@ from chaosblink.judgement._releases import LOST as LOST
 from chaosblink.judgement._releases import says_lost
 
 WRONG_ACCOUNT = "correct the account in {accounts}"
+
+
+class Cause(Enum):
+    """A state that a server names in its own errors, and that explains a failure."""
+
+    POOLER_BACKS_OFF = auto()
+    NO_QUORUM = auto()
+    SEALED = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +36,8 @@ class Failure:
     """Whether the old leader led again before any other did; None if the round shows no new leader."""
     lost: int | None = None
     """The most acknowledged writes that a server lacks; None if the checker returned only a sentence."""
+    causes: frozenset[Cause] | None = None
+    """What the servers' own errors name; None if only the sentence is known. `Advice.causes` covers both."""
 
     @property
     def lost_writes(self) -> bool:
@@ -60,6 +71,16 @@ class Advice:
     """What a server needs after a start, by a pattern of the reason why it is not in service."""
     if_silent: str = "a timeout for connecting and for each request"
     """What its clients need so that they give up on a machine that has fallen silent."""
+    signs: Mapping[Cause, str] = field(default_factory=dict)
+    """For each cause, a pattern of the words with which this product's servers name it."""
+
+    def causes_in(self, said: Collection[str]) -> frozenset[Cause]:
+        """Return the causes that these answers of servers name."""
+        return frozenset(cause for cause, sign in self.signs.items() if any(re.search(sign, each) for each in said))
+
+    def causes(self, failure: Failure) -> frozenset[Cause]:
+        """Return a failure's causes. Callers of earlier releases give only its sentence."""
+        return self.causes_in([failure.why]) if failure.causes is None else failure.causes
 
     def help_for(self, why: str) -> str:
         """Return what the user must do for a server that is not in service; empty if it may return by itself."""

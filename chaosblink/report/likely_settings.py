@@ -39,14 +39,16 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
                 kinds = [kind for loss in one.evidence.losses if loss.store in stores for kind in loss.unreplicated]
                 if emptied := [store.partition("-")[0] for store in vanished(one.recorded) if store in stores]:
                     kinds, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
-            found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure)]
+            said = [*_said(row), *one.evidence.obstacles]
+            found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure, said)]
     return list(dict.fromkeys(found))
 
 
 def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
     """Return what each experiment's product says about its failures. Only `advice_for` checks that against a round."""
-    failures = [_failure(row) for row in verdicts if row["verdict"] == FAIL]
-    found = (said for each in failures for said in _of_product(settings, each.experiment.partition("-")[0], each))
+    found: list[str] = []
+    for row in (row for row in verdicts if row["verdict"] == FAIL):
+        found += _of_product(settings, row["experiment"].partition("-")[0], _failure(row), _said(row))
     return list(dict.fromkeys(found))
 
 
@@ -68,6 +70,12 @@ def _quoted(row: Row) -> list[str]:
     return said + [fact.get("detail", "") for fact in _facts(row, What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
 
 
-def _of_product(settings: Any, kind: str, failure: Failure) -> Iterator[str]:
+def _said(row: Row) -> list[str]:
+    """Return every field that may quote a server. Earlier releases stored only the sentence."""
+    return [*_quoted(row), *(fact.get("detail", "") for fact in _facts(row))] or [row["why"]]
+
+
+def _of_product(settings: Any, kind: str, failure: Failure, said: Sequence[str]) -> Iterator[str]:
     if isinstance(settings, dict) and isinstance(settings.get(kind), dict):
-        yield from class_of(kind).advice().likely_settings(settings[kind], failure)
+        advice = class_of(kind).advice()
+        yield from advice.likely_settings(settings[kind], replace(failure, causes=advice.causes_in(said)))

@@ -12,7 +12,7 @@ from chaosblink.components.advice import Failure
 from chaosblink.history import Operation
 from chaosblink.judgement import _releases, own_tests, promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.facts import Fact, What, seconds
+from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
@@ -21,6 +21,7 @@ from chaosblink.report import answers, summary
 from chaosblink.report._overview import view
 from chaosblink.report.earlier import take
 from chaosblink.report.figures import figures, measure_run
+from chaosblink.report.likely_settings import sentences
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.terminal import markdown
 from tests.support.recordings.evidence import SETTINGS
@@ -77,6 +78,14 @@ def test_rewording_every_checker_changes_no_diagnosis_and_nothing_that_is_compar
 def test_vaults_advice_needs_only_its_word_for_the_state(why, blames_seal):
     failure = Failure("redundant-again", why, {}, 0)
     assert any(VAULT_ADVICE.likely_settings({"seal": "shamir"}, failure)) == blames_seal
+
+
+@pytest.mark.parametrize(("said", "blames_seal"), [("Vault is sealed", True), ("permission denied", False)])
+def test_a_cause_comes_from_the_servers_answer_and_not_from_our_sentence(said, blames_seal):
+    facts = [Fact(What.FAILED_TO_THE_END, errors=[Errors(3, "503", said)]).stored()]
+    why = "other words" if blames_seal else "our own sentence says sealed"
+    row = {"promise": "p", "experiment": "vault-kill", "verdict": "fail", "why": why, "measured": {}, "facts": facts}
+    assert bool(sentences({"vault": {"seal": "shamir"}}, [row])) == blames_seal
 
 
 def test_a_promise_names_the_key_of_its_own_bound():

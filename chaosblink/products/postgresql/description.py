@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
@@ -347,7 +347,7 @@ class PostgresqlAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it, and a pooler's wait."""
-        if "server_login_retry" in failure.why:
+        if Cause.POOLER_BACKS_OFF in self.causes(failure):
             yield _Likely(
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
                 "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients.",
@@ -377,4 +377,5 @@ ADVICE = PostgresqlAdvice(
         "`connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1 keepalives_count=3`, "
         "also in the platform file's URL or entry"
     ),
+    signs={Cause.POOLER_BACKS_OFF: "server_login_retry"},
 )

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
@@ -238,7 +238,7 @@ class RedisAdvice(Advice):
                 f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss to about "
                 "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
             )
-        if "NOQUORUM" in failure.why and not failure.lost_writes:
+        if Cause.NO_QUORUM in self.causes(failure) and not failure.lost_writes:
             yield _Likely(
                 "The Sentinels had no majority for a failover.",
                 f"Start the missing ones. If they are gone for good, {_FOR_COMMANDS}.",
@@ -256,4 +256,5 @@ ADVICE = RedisAdvice(
     },
     "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key",
     if_silent="`socket_connect_timeout=1` and `socket_timeout=2`, also in the platform file's URL or entry",
+    signs={Cause.NO_QUORUM: "NOQUORUM"},
 )

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import Advice, Failure, _Likely
+from chaosblink.components.advice import Advice, Cause, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
@@ -108,7 +107,7 @@ class VaultAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""
-        if settings.get("seal") == "shamir" and re.search(_SEALED, failure.why):
+        if settings.get("seal") == "shamir" and Cause.SEALED in self.causes(failure):
             yield _Likely(
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
                 f"Unseal it, and {_TO_UNSEAL_ITSELF}.",
@@ -123,4 +122,5 @@ ADVICE = VaultAdvice(
     },
     helps={_SEALED: "unseal it now; vault.after_start can name a command for that"},
     if_silent="`timeout=5`, also in the platform file's entry",
+    signs={Cause.SEALED: _SEALED},
 )
