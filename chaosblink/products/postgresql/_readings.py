@@ -13,7 +13,7 @@ from psycopg.rows import dict_row
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import ENDPOINT, Instance, one_line
-from chaosblink.products.postgresql import libpq, waits
+from chaosblink.products.postgresql import _server_files, libpq, waits
 from chaosblink.products.postgresql.description import PATRONI
 from chaosblink.products.postgresql.server import ROLE, Postgresql
 
@@ -149,7 +149,7 @@ def state(servers: Postgresql, server: Instance) -> State:
             with suppress(NotChecked):
                 answers[source] = _rows(link, QUERIES[source])
         [own] = _rows(link, _OWN)
-        return State(own, answers, "" if READ_FILE in denied else waits._file(link, "patroni.dynamic.json"))
+        return State(own, answers, "" if READ_FILE in denied else _server_files.patroni_configuration(link))
 
 
 def application(servers: Postgresql, server: Instance) -> Row:

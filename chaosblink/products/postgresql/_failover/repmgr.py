@@ -16,7 +16,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql import _readings, _server_files, waits
 from chaosblink.products.postgresql._failover import known
 from chaosblink.products.postgresql._failover.apis import CONNECT_S
 from chaosblink.products.postgresql._failover.takeover import Manager, dies_with, leads_elsewhere
@@ -93,7 +93,7 @@ class _NodeReader:
                 by_id = {row["node_id"]: row for row in records}
                 paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
                 reads_files = bool(_readings._rows(link, ALLOWED, [READ_FILE]))
-                path, conf = waits._repmgr_conf(servers._target, server, link, reads_files, *paths)
+                path, conf = _server_files.repmgr_conf(servers._target, server, link, reads_files, *paths)
                 if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
                     daemon["id"] = int(conf["node_id"])
                 return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
