@@ -1,6 +1,10 @@
 """Decides when a leader's fault may end: every client is served without the victim, or the bound has clearly passed.
 
-Only the run sees the clients, so the experiment's probe `clients_are_served` asks it, and waits for the file HOLD.
+The Chaos Toolkit injects and undoes the fault, but only the run sees the clients. The two talk through files:
+
+1. After the injection, the experiment's probe `clients_are_served` creates `awaited(HOLD)`, and waits.
+2. The run calls `Hold.tend` again and again, which looks at the clients.
+3. When the fault may end, `tend` writes the file HOLD. The probe returns, and the toolkit undoes the fault.
 """
 
 from __future__ import annotations
@@ -24,54 +28,76 @@ from chaosblink.runs.watch import Watch
 
 
 class Hold:
-    """The hold of one round's fault. Its times are ns of the run's clock."""
+    """Keeps one round's fault in place until it may end. Its times are ns of the monotonic clock."""
 
     def __init__(
         self, folder: Path, watch: Watch, bound_s: float, slowest_ms: float, patience_s: int | None = None
     ) -> None:
-        """`slowest_ms` is the longest interval of any prober. `patience_s` replaces the wait for twice the bound."""
-        self._file, self._watch, self._patience_s = folder / HOLD, watch, patience_s
-        self._bound_ns, self._window_ns = int(bound_s * 1e9), max(LONGEST_NS, int((FEWEST + 1) * slowest_ms * 1e6))
+        """Prepare for the round in `folder`, whose promises allow an outage of `bound_s`.
+
+        `slowest_ms` is the longest interval of any prober. `patience_s` replaces the wait for twice the bound.
+        """
+        self._folder, self._watch = folder, watch
+        self._bound_s, self._patience_s = bound_s, patience_s
+        self._proof_ns = max(LONGEST_NS, int((FEWEST + 1) * slowest_ms * 1e6))
+        """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()
-        self._asked = self._deadline = self._next_look = 0
+        self._asked_at = 0
+        """When we first saw that the probe waits; 0 until then."""
+        self._deadline = 0
+        self._next_look = 0
         self.ended = 0
         """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
         for_pytest.announce(folder)
 
-    def tend(self, needs_time: Callable[[], bool] = bool, giving_up: Callable[[], object] = bool) -> list[str]:
-        """Let the fault end if it is time; return what is still wrong with clients if it ends without them.
+    def tend(
+        self, needs_time: Callable[[], bool] = lambda: False, giving_up: Callable[[], object] = lambda: None
+    ) -> list[str]:
+        """Look at the clients once, and let the fault end if it is time.
 
-        `needs_time` may keep the fault beyond its deadline. Otherwise `giving_up` is called before it is undone.
+        If the fault ends although clients are not served, call `giving_up` first, and return what is wrong with each.
+        Every other call returns an empty list. While `needs_time` returns true, the deadline does not apply.
         """
         now = time.monotonic_ns()
-        if self.ended or now < self._next_look or not awaited(self._file).exists():
+        if self.ended or now < self._next_look or not awaited(self._folder / HOLD).exists():
             return []
-        if not self._asked:
-            self._begin(now)
         self._next_look = now + int(LOOK_EVERY_S * 1e9)
-        unserved = self._watch.unserved(self._asked, self._victims)
+        if not self._asked_at:
+            self._start_waiting(now)
+
+        unserved = self._watch.unserved(self._asked_at, self._victims)
         if unserved and (now < self._deadline or needs_time()):
             return []
-        if for_pytest.keeps_fault(unserved):
+        if for_pytest.keeps_fault(unserved):  # a test's `with chaos.during(...)` block is still running
             return []
         if unserved:
             giving_up()
-        self.ended = time.monotonic_ns()
-        text_files.write_text(self._file, json.dumps({"until": self.ended, "unserved": unserved}, indent=1))
+        self._release(unserved)
         return unserved
 
-    def _begin(self, now: int) -> None:
-        events = read_events(self._file.with_name("timeline.jsonl"))
-        bites = [event for event in events if event.data.get("event") == "bitten"]
-        self._victims = {name for bite in bites for name in bite.data["victims"]}
-        overdue = min((bite.at for bite in bites), default=now) + BOUNDS_HELD * self._bound_ns
-        if self._patience_s is not None:
+    def _start_waiting(self, now: int) -> None:
+        """Read from the timeline which servers the fault hit and when, and set the deadline."""
+        events = read_events(self._folder / "timeline.jsonl")
+        hits = [event for event in events if event.data.get("event") == "bitten"]
+        self._victims = {name for hit in hits for name in hit.data["victims"]}
+        self._asked_at = now
+        if self._patience_s is None:
+            first_hit = min((hit.at for hit in hits), default=now)
+            overdue = first_hit + BOUNDS_HELD * int(self._bound_s * 1e9)
+        else:
             overdue = now + int(self._patience_s * 1e9)
-        self._asked, self._deadline = now, max(now, overdue) + self._window_ns
+        self._deadline = max(now, overdue) + self._proof_ns
+
+    def _release(self, unserved: list[str]) -> None:
+        self.ended = time.monotonic_ns()
+        text_files.write_text(self._folder / HOLD, json.dumps({"until": self.ended, "unserved": unserved}, indent=1))
 
 
 def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ()) -> float:
     """Return the longest outage that an experiment's promises allow, or the longest bound of `checkers`; else 0."""
-    about = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
-    checkers = checkers or {one.checker for one in about if checker(one.checker).kind in (Kind.OUTAGE, Kind.RECOVERY)}
-    return max((each.bound / 1000 for each in about if each.bound and each.checker in checkers), default=0)
+
+    def counts(name: str) -> bool:
+        return name in checkers if checkers else checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY)
+
+    promised = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
+    return max((each.bound / 1000 for each in promised if counts(each.checker) and each.bound), default=0)
