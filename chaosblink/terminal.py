@@ -8,6 +8,7 @@ import io
 import locale
 import os
 import sys
+from collections.abc import Iterable, Sequence
 
 from chaosblink.environment import LANGUAGE
 
@@ -23,6 +24,25 @@ VERBOSE = "CHAOSBLINK_VERBOSE"
 def is_verbose() -> bool:
     """Return whether the user has asked for every step and every promise."""
     return os.environ.get(VERBOSE) == "1"
+
+
+def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
+    """Return a line for each row, with its cells in columns. Those numbered in `right` are aligned to the right.
+
+    A cell may be coloured with `click.style`. No line wraps, so that programs can read the table.
+    """
+    from rich.console import Console  # most processes print no table
+    from rich.table import Table
+    from rich.text import Text
+
+    grid = Table.grid(padding=(0, 2))
+    for row in rows:
+        grid.add_row(*(Text.from_ansi(cell) for cell in row))
+    for number in right:
+        grid.columns[number].justify = "right"
+    console = Console(file=(out := io.StringIO()), width=sys.maxsize, color_system="standard")
+    console.print(grid)
+    return [line.rstrip() for line in out.getvalue().splitlines()]
 
 
 def use_utf8() -> None:

@@ -17,6 +17,7 @@ from chaosblink.cli.options import clear_errors
 from chaosblink.history import read_events
 from chaosblink.observer.spec import Processes
 from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.terminal import aligned
 
 CLIENTS = "the run and its clients"
 EXPERIMENT = "postgresql-primary-kill"
@@ -86,10 +87,10 @@ def main(name: str, program: str, rounds: int, idle_s: int) -> None:
         if not timelines:
             raise PlatformError(f"no round was recorded; `{' '.join(command)}` says why")
         loaded = percent([calm(samples, timeline) for timeline in timelines])
-    click.echo(f"{'':24}{'idle':>8}{'round':>8}")
-    for part in sorted(loaded, key=lambda part: -loaded[part]):
-        click.echo(f"{part:24}{idle[part]:8.1f}{loaded[part]:8.1f}")
-    click.echo(f"{'together':24}{sum(idle.values()):8.1f}{sum(loaded.values()):8.1f}")
+    costs = [(part, idle[part], loaded[part]) for part in sorted(loaded, key=lambda part: -loaded[part])]
+    costs.append(("together", sum(idle.values()), sum(loaded.values())))
+    rows = [(part, f"{when_idle:.1f}", f"{in_a_round:.1f}") for part, when_idle, in_a_round in costs]
+    click.echo("\n".join(aligned([("", "idle", "round"), *rows], right=(1, 2))))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from chaosblink.judgement.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
 from chaosblink.report._readiness import COLOURS, FORMAT, VERDICTS, Readiness, printable
 from chaosblink.report.junit import FILE, _write
 from chaosblink.report.publish import write_page
+from chaosblink.terminal import aligned
 
 JSON, METRICS = "conformance.json", "conformance.prom"
 _PREFIX = "chaosblink_conformance"
@@ -80,12 +80,12 @@ class Clusters:
         questions = dict.fromkeys([*QUESTIONS, *(one.question for each in self.every for one in each.results)])
         return write_page(folder, "readiness.html.j2", clusters=self, questions=questions, version=__version__)
 
-    def _rows(self) -> Iterator[str]:
-        width = max(len("cluster"), *(len(self.name_of(each)) for each in self.every))
-        yield f"{'cluster':{width}}  {'verdict':12}  answer"
+    def _rows(self) -> list[str]:
+        rows = [("cluster", "verdict", "answer")]
         for each in self.every:
-            verdict = click.style(f"{each.verdict:12}", fg=COLOURS.get(each.status, "yellow"), bold=True)
-            yield f"{printable(self.name_of(each)):{width}}  {verdict}  {printable(each.answer or each.counts)}"
+            verdict = click.style(each.verdict, fg=COLOURS.get(each.status, "yellow"), bold=True)
+            rows.append((printable(self.name_of(each)), verdict, printable(each.answer or each.counts)))
+        return aligned(rows)
 
     def name_of(self, one: Readiness) -> str:
         """Return a cluster's name, with its source if another has the same."""

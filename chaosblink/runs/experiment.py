@@ -28,6 +28,7 @@ from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
 from chaosblink.runs.variables import check_used
 from chaosblink.schemas import did_you_mean
+from chaosblink.terminal import aligned
 
 DEFAULT = "default"
 ROUNDS = 3
@@ -333,5 +334,4 @@ def table(complain: Callable[[str], None], found: list[Experiment] | None = None
         if not each.broken:
             tags = ", ".join(tag for tag in each.tags if tag != DEFAULT)
             rows.append((each.name, "yes" if DEFAULT in each.tags else "", f"{each.seconds} s", tags, each.title))
-    widths = [max(len(row[column]) for row in rows) for column in range(4)]
-    return "\n".join("  ".join([*map(str.ljust, row, widths), row[4]]) for row in rows)
+    return "\n".join(aligned(rows))

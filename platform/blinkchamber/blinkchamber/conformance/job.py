@@ -29,6 +29,7 @@ from chaosblink.report import circumstances
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
+from chaosblink.terminal import aligned
 from chaosblink.waiting import Timeout, until
 
 __all__ = ["TURN_S", "Timeout", "shared", "turn"]
@@ -223,10 +224,12 @@ def _print(verdicts: list[Verdict]) -> None:
     by_component: dict[str, list[Verdict]] = {}
     for each in verdicts:
         by_component.setdefault(each.promise.partition("/")[0], []).append(each)
-    width = max(map(len, by_component), default=0)
+    rows = []
     for component, found in by_component.items():
         words = Counter(each.verdict for each in found)
-        click.echo(f"{component:<{width}}  " + ", ".join(f"{count} {word}" for word, count in words.most_common()))
+        rows.append((component, ", ".join(f"{count} {word}" for word, count in words.most_common())))
+    for line in aligned(rows):
+        click.echo(line)
     for component, found in by_component.items():
         for each in found:
             if each.verdict not in {"pass", "not run"} or any(is_about(one, What.SECOND_ATTEMPT) for one in each.facts):
