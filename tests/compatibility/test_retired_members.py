@@ -105,6 +105,15 @@ def test_a_window_draws_with_altair():
     assert window.over(height=50).to_dict(validate=False)["data"]["values"] == [{"at": 0.0, "until": 4.0}]
 
 
+def test_without_altair_a_drawing_names_the_extra(monkeypatch):
+    monkeypatch.setitem(sys.modules, "altair", None)
+    monkeypatch.delitem(sys.modules, "blinkchamber.load.svg", raising=False)
+    svg = importlib.import_module("blinkchamber.load.svg")
+    for draw in (lambda: svg.lines({}, None), lambda: Window(0, -2.0, 9.0, 4.0).over(height=50)):
+        with pytest.raises(ModuleNotFoundError, match=r"pip install '\.\[altair\]'"):
+            draw()
+
+
 def test_streams_are_told_of_a_round_and_its_fault(tmp_path):
     streams = Streams(Target(), tmp_path, experiment.find("edge-kill"))
     with retired("round_begins"):

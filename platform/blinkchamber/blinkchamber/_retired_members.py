@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pkgutil
 import time
 import warnings
 from collections.abc import Callable
@@ -34,7 +33,7 @@ def _of_the_release(name: str) -> Callable[..., Any]:
 
 def _axis(window: Any, width: int, field: str = "at") -> Any:
     """Return a round's time axis for Altair."""
-    alt = pkgutil.resolve_name("altair")
+    alt = _now("blinkchamber.load.svg:_library")("altair")
     scale = alt.Scale(domain=[window.start, window.end], nice=False, clamp=True)
     axis = alt.Axis(tickCount=12 if width == _now("report.canvas:WIDE") else 5, grid=False, format="d")
     return alt.X(f"{field}:Q", title="seconds after the fault", scale=scale, axis=axis)
@@ -42,7 +41,7 @@ def _axis(window: Any, width: int, field: str = "at") -> Any:
 
 def _over(window: Any, *marks: Any, height: Any) -> Any:
     """Draw Altair's marks over the shaded fault and the line at its start."""
-    alt, colours = pkgutil.resolve_name("altair"), _now("blinkchamber.load.svg:TOKENS")
+    alt, colours = _now("blinkchamber.load.svg:_library")("altair"), _now("blinkchamber.load.svg:TOKENS")
     base = alt.Chart(alt.Data(values=[{"at": 0.0, "until": window.fault_end}]))
     shade = base.mark_rect(color=colours["shade"]).encode(alt.X("at:Q"), alt.X2("until:Q"))
     line = base.mark_rule(color=colours["ink"], strokeWidth=1).encode(alt.X("at:Q"))

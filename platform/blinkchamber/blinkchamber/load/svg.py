@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import html
+import importlib
 import itertools
 import json
 import re
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import altair as alt
-import vl_convert
-from altair.utils import schemapi
 from markupsafe import Markup
 
 from chaosblink.report.canvas import NARROW, WIDE, Figure
+
+if TYPE_CHECKING:
+    import altair
 
 _VARIABLES = "ink muted grid page shade ok fail unknown seg1 seg2 seg3 seg4 line1 line2 line3 line4 line5 line6 line7"
 TOKENS = {name: f"#0a0b{number:02x}" for number, name in enumerate(_VARIABLES.split(), 1)}
@@ -36,9 +37,19 @@ _ids = itertools.count(1)
 Rows = list[dict[str, Any]]
 Looks = dict[str, tuple[str, list[int]]]
 """Colour and dashes of each line by its name, in the order of the legend."""
-Chart = alt.LayerChart | alt.FacetChart
+Chart = Any
+"""Altair's `LayerChart` or `FacetChart`. This module can be imported without Altair."""
 Drawing = tuple[Chart, dict[str, Rows]]
 Draw = Callable[[int], Drawing]
+
+
+def _library(name: str) -> Any:
+    """Return a module of the extra `altair`, or say how to install that."""
+    try:
+        return importlib.import_module(name)
+    except ModuleNotFoundError as error:
+        how = "in the checkout, run `pip install '.[altair]'`"
+        raise ModuleNotFoundError(f"this retired name needs chaosblink's extra `altair`: {how}", name=name) from error
 
 
 def figure(title: str, summary: str, draw: Draw, note: str = "") -> Figure:
@@ -49,8 +60,9 @@ def figure(title: str, summary: str, draw: Draw, note: str = "") -> Figure:
     return Figure(title, _svg(draw, WIDE, title, summary), _svg(draw, NARROW, title, summary), note)
 
 
-def lines(looks: Looks, legend: alt.Legend) -> tuple[alt.Color, alt.StrokeDash]:
+def lines(looks: Looks, legend: altair.Legend) -> tuple[altair.Color, altair.StrokeDash]:
     """Return the encodings that tell lines apart by their field `name`, also without colours."""
+    alt = _library("altair")
     colours, dashes = zip(*looks.values(), strict=True)
     colour = alt.Color("name:N", title=None, scale=alt.Scale(domain=list(looks), range=colours), legend=legend)
     return colour, alt.StrokeDash(
@@ -59,6 +71,7 @@ def lines(looks: Looks, legend: alt.Legend) -> tuple[alt.Color, alt.StrokeDash]:
 
 
 def _svg(draw: Draw, width: int, title: str, summary: str) -> Markup:
+    schemapi, vl_convert = _library("altair.utils.schemapi"), _library("vl_convert")
     # Altair's schema checks would take most of the rendering time, and these charts never change.
     with schemapi.debug_mode(False):
         chart, data = draw(width)
