@@ -41,7 +41,7 @@ class Risk(Finding):
 class Unexamined(NamedTuple):
     """Something about these very servers that no reading shows. The output lists it, and the verdict stays.
 
-    A caveat that every cluster would get belongs in docs/limits.md instead.
+    A caveat that every cluster would get belongs in docs/reference/rules.md instead.
     """
 
     what: str

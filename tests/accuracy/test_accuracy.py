@@ -9,7 +9,7 @@ LIMITS = {
     "Patroni 4: restore_command hangs on a stalled archive": harness.NOT_KNOWN,
     "Vault: only the leader can create the audit log": harness.WRONG_ANSWER,
 }
-"""The misses that docs/limits.md names. The output names both subjects."""
+"""The misses that docs/reference/rules.md names. The output names both subjects."""
 
 
 @pytest.mark.long
