@@ -27,7 +27,7 @@ class Patch(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What is wrong, and how the suite must notice; docs/defects.md explains each key."""
+    """What is wrong, and how the suite must notice; defects/README.md explains each key."""
 
     title: Text
     breaks: Text
@@ -81,7 +81,7 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
             found[name] = msgspec.convert(_typed(scalars.as_written(content)), Defect)
             patched(found[name].patches)
         except (msgspec.MsgspecError, OSError, ValueError, re.error) as error:
-            raise PlatformError(f"{files[name]}: {' '.join(str(error).split())}; see docs/defects.md") from None
+            raise PlatformError(f"{files[name]}: {' '.join(str(error).split())}; see defects/README.md") from None
     return found
 
 

@@ -72,7 +72,7 @@ monitoring: {enabled: true}
 backup: {enabled: true}
 mail: {enabled: true}
 certificates: {enabled: true} # renewed by Vault's PKI
-# Further servers (docs/extending.md): a line each, `name: {port: 11211, replicaCount: 2}`. Optional keys:
+# Further servers (platform/README.md): a line each, `name: {port: 11211, replicaCount: 2}`. Optional keys:
 # env; secrets: names of files in $SECRETS; hosts: names in its certificate; clients: components that connect to it;
 # reaches: servers that it connects to (edge:5432); part: the switch above that turns it off; onlyOn: local, if a cluster
 # has it from elsewhere. Only for Kubernetes: peerPort: the port between its instances; ports: further ones, by name;

@@ -46,7 +46,7 @@ def test_a_defect_still_applies(name: str, experiments_of: dict[str, tuple[str, 
 
 
 def test_the_manual_explains_every_key_of_a_defect() -> None:
-    page = (ROOT / "docs/defects.md").read_text()
+    page = (ROOT / "defects/README.md").read_text()
     assert [key for key in catalog.Defect.__struct_fields__ if f"`{key}`" not in page] == []
 
 
