@@ -42,7 +42,7 @@ def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[st
         grid.columns[number].justify = "right"
     console = Console(file=(out := io.StringIO()), width=sys.maxsize, color_system="standard")
     console.print(grid)
-    return [line.rstrip() for line in out.getvalue().splitlines()]
+    return [line.rstrip() for line in out.getvalue().splitlines()] if grid.rows else []
 
 
 def use_utf8() -> None:
