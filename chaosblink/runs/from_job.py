@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import shlex
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -40,8 +41,14 @@ def run(
     options: Options,
     progress: Progress,
     earlier: Earlier,
+    amend: Callable[[list[Path]], None] = lambda _: None,
+    repeat_with: str = "",
 ) -> int:
-    """Run the experiments in a Job, fetch the run's folder, and return the exit code."""
+    """Run the experiments in a Job, fetch the run's folder, and return the exit code.
+
+    `amend` gets the folders before they are compared with earlier runs. `repeat_with` replaces the options for
+    cluster and file in the report's commands.
+    """
     files = {each.file.name: text_files.read_text(each.file).encode() for each in chosen if each.file.suffix}
     files |= locustfiles.named_in(file, parts)
     values = {f"var-files/{n}/{each.name}": portable(each) for n, each in enumerate(map(Path, options.var_files))}
@@ -57,8 +64,8 @@ def run(
         options = replace(options, experiments=there)
     files[GRANTED] = " ".join(granted).encode()
     arguments = [f"--name={file.stem}", *options.arguments(), *(["--verbose"] if is_verbose() else [])]
-    job = DescribedJob(api, usable(parts, progress), arguments, selected, folder, files=files)
-    return brought_back(*jobs.follow(api, job, folder, progress), earlier)
+    job = DescribedJob(api, usable(parts, progress), arguments, repeat_with or selected, folder, files=files)
+    return brought_back(*jobs.follow(api, job, folder, progress, amend), earlier)
 
 
 def check(name: str, file: Path, parts: Parts, progress: Progress) -> int:

@@ -17,8 +17,13 @@ from chaosblink.runs import run_folder
 Progress = Callable[[str], None]
 
 
-def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, list[Path]]:
-    """Show a Job's output until it ends, download its run folders, and return its exit code and the folders."""
+def follow(
+    api: Api, job: Job, folder: str, progress: Progress, amend: Callable[[list[Path]], None] = lambda _: None
+) -> tuple[int, list[Path]]:
+    """Show a Job's output until it ends, download its run folders, and return its exit code and the folders.
+
+    `amend` may add to the folders, also to those of an interrupted run.
+    """
     progress(f"Job {job.name} in cluster {api.cluster}")
     try:
         with mailbox.relayed(job.output_of, progress):
@@ -32,6 +37,7 @@ def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, li
         with undisturbed():
             brought = fetch(api, job.image, folder, progress)
             job.remove()
+            amend(brought)
     for place in brought:
         run_folder.conclude(place)
     return code, brought

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -200,6 +200,18 @@ class Renderer:
         if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
         return merged(self.given, at(_documents(done.stdout, "the values")[0][1], "all"))
+
+    def pinned(self) -> Chart:
+        """Return the rendered chart as local files that can be read again while `folder` exists."""
+        return replace(self.chart, source=str(self.path), files=tuple(one.partition("=")[2] for one in self._files))
+
+    def installation(self) -> list[str]:
+        """Return the arguments with which `helm install` gets the rendered chart."""
+        return [*self._options, *self._files, *self._settings(), self.chart.release, str(self.path)]
+
+    def definitions(self) -> str:
+        """Return the manifests in the folders `crds`, which a render leaves out."""
+        return self._run("show", "crds", self.path).stdout
 
     def _settings(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]

@@ -1,7 +1,4 @@
-"""Reads a chart or manifests, and applies the rules.
-
-A command that installs a chart calls `read_chart(chart, with_values=False)`, and stops if that has `obstacles`.
-"""
+"""Reads a chart or manifests, and applies the rules."""
 
 from __future__ import annotations
 
@@ -9,7 +6,8 @@ import datetime
 import re
 import shlex
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,6 +15,7 @@ from chaosblink import components, schemas
 from chaosblink.components.conformance import RULES_OFF, rules_of
 from chaosblink.components.rules import Unexamined
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.rule_results import FAIL
 from chaosblink.platforms._charts import failover_rules, objects, start_rules, values
 from chaosblink.platforms._charts.helm import Chart, Renderer, RenderError
 from chaosblink.platforms._charts.rules import HOLDS, ChartRule, Found, Subject, Wrong, kill_of, product_modules, rule
@@ -50,6 +49,18 @@ def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: 
 
     A template that fails is a finding. PlatformError means that the input is bad, or the chart out of reach.
     """
+    with opened(chart, off or {}, with_values) as (reading, _, _):
+        return reading
+
+
+@contextmanager
+def opened(
+    chart: Chart, off: Mapping[str, str], with_values: bool = False, beside: Sequence[objects.Object] = ()
+) -> Iterator[tuple[ChartReading, Renderer, Subject | None]]:
+    """Yield what `read_chart` returns, with the chart for an installation, and its objects if it renders.
+
+    `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
+    """
     words = ["--chart", chart.source, *(word for file in chart.files for word in ("-f", file))]
     unread = _unread(without_secrets(chart.source), without_secrets(shlex.join(words)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
@@ -57,14 +68,22 @@ def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: 
         try:
             found = objects.parse(renderer.render(), f"the render of {unread.source}")
         except RenderError as error:
-            return _with(unread, [_renders.apply(error, {})])
+            yield _with(unread, [_renders.apply(error, {})]), renderer, None
+            return
         if not found:
             raise PlatformError(f"{unread.source} renders no object; check its values")
         release = _subject(found, chart.namespace)
-        results = [_renders.apply(renderer, {}), *_judged(release, off or {})]
+        results = _judged(release, off)
+        if beside:
+            together = _judged(_subject([*found, *beside], chart.namespace), off)
+            results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
         if with_values:
-            results += _about_values(renderer, release, off or {})
-    return _with(unread, results, release)
+            results += _about_values(renderer, release, off)
+        yield _with(unread, [_renders.apply(renderer, {}), *results], release), renderer, release
+
+
+def _is_obstacle(result: ChartResult | None) -> bool:
+    return result is not None and (result.question, result.status) == (START, FAIL)
 
 
 def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:

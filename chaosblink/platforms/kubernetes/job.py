@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import secrets
 import sys
 import threading
@@ -11,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import plugins, subject
-from chaosblink.environment import DESCRIPTION
+from chaosblink.environment import DESCRIPTION, SUMMARY_FOLLOWS
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes import names
@@ -172,6 +173,7 @@ class DescribedJob(Job):
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
         pod = pod_variables(api, image, words, options, folder)
         pod["variables"] = {DESCRIPTION: str(FILES / "platform")}
+        pod["variables"] |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
         pod["volumes"] = {
             "secrets": {"emptyDir": {}},
             "ca": {"emptyDir": {}},
