@@ -44,8 +44,14 @@ test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on 
 	scripts/install-packages.sh busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
 	$(TOX) run -q -e tests-hosts
 
-kind: packages-kind-only $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
+kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart
+ifneq ($(CHART),)
+	$(TOX) run -qq -e chart -- --chart "$$CHART" $(VALUES:%=-f %) $(ROUNDS:%=--rounds %) $(OPTIONS)
+else ifeq ($(origin VALUES),command line)
+	$(error VALUES belong to your own chart: name it with CHART=FOLDER)
+else
 	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -qq -e kind -- --rounds $(or $(ROUNDS),2)
+endif
 
 test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)
@@ -53,7 +59,7 @@ test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
 
-bitnami: packages-kind $(TOX) ## Bitnami's charts with the document's values on kind (VALUES=safest for ours); needs a registry
+bitnami: packages-kind-only $(TOX) ## Bitnami's charts with the document's values on kind (VALUES=safest for ours); needs a registry
 	$(TOX) run -q -e bitnami -- $(or $(VALUES),owner) $(OPTIONS)
 
 load: packages $(TOX) ## Login load with Locust's web UI on a platform that is up

@@ -48,9 +48,14 @@ def program() -> str:
     )
 
 
-def run(*arguments: str | Path, values: Values | None = None, meanwhile: Callable[[], None] = lambda: None) -> str:
-    """Run a command of Helm and return its output; HelmError if it fails. `meanwhile` is called every second."""
-    command = [program(), *arguments, *([] if values is None else ["--values=-"])]
+def run(
+    *arguments: str | Path, values: Values | None = None, meanwhile: Callable[[], object] = lambda: None, path: str = ""
+) -> str:
+    """Run a command of Helm and return its output; HelmError if it fails.
+
+    `meanwhile` is called every second. `path` names another Helm than `program`.
+    """
+    command = [path or program(), *arguments, *([] if values is None else ["--values=-"])]
     variables = {name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING)}
     with tempfile.TemporaryFile() as stdin:
         stdin.write(json.dumps(values, ensure_ascii=False).encode())
@@ -78,7 +83,7 @@ def run(*arguments: str | Path, values: Values | None = None, meanwhile: Callabl
     return output
 
 
-def _until_it_ends(helm: subprocess.Popen[str], meanwhile: Callable[[], None]) -> tuple[str, str]:
+def _until_it_ends(helm: subprocess.Popen[str], meanwhile: Callable[[], object]) -> tuple[str, str]:
     while True:
         with suppress(subprocess.TimeoutExpired):
             return helm.communicate(timeout=1)

@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from blinkchamber.cli import suite_commands
+from blinkchamber.cli import own_chart, suite_commands
 from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
 from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
@@ -25,6 +25,7 @@ SUBJECTS = {
     "Common options": ("--keep",),
     "Which platform": ("--target",),
     "Suites in the same report": ("--conformance", "--include"),
+    "Your own chart": own_chart.FLAGS,
     "Values of a new platform": ("--values", "--set", "--set-string"),
 }
 """The options that `run` gains."""
@@ -71,6 +72,7 @@ def _place() -> str:
     metavar="COMMAND",
     help="In a cluster: move the latest result of `conformance` or `procedures` into this report (repeatable).",
 )
+@own_chart.chart_options
 @values_options
 def run(
     keep: bool,
@@ -79,7 +81,11 @@ def run(
     include: tuple[str, ...] = (),
     **choices: Any,
 ) -> None:
-    """Without --platform, it uses the running BlinkChamber, or else starts one and removes it at the end."""
+    """Without --platform, it uses the running BlinkChamber, or else starts one and removes it at the end.
+
+    With --chart, it installs your own chart on a new kind cluster, applies the conformance rules, runs the experiments
+    and removes the cluster. -f and --set are then that chart's values, and --platform only corrects its guesses.
+    """
     if choices["file"] and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
     if choices["file"] or _place() not in PLACES:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 import os
 import shutil
-import subprocess
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -15,6 +14,7 @@ from pathlib import Path
 import click
 
 from blinkchamber.cluster import values
+from blinkchamber.cluster._children import run_to_end
 from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
 from blinkchamber.cluster.target import state_of
 from blinkchamber.local.preflight import check_system
@@ -188,6 +188,5 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
 
 def _script(path: str, *arguments: str, **variables: str) -> None:
     """Run a script; PlatformError if it fails (the script has printed why)."""
-    done = subprocess.run([str(SCRIPTS / path), *arguments], env={**os.environ, **variables}, check=False)
-    if done.returncode:
-        raise PlatformError(f"{path.rsplit('/', 1)[-1]} {' '.join(arguments)} ended with {done.returncode}")
+    if code := run_to_end([str(SCRIPTS / path), *arguments], {**os.environ, **variables}):
+        raise PlatformError(f"{path.rsplit('/', 1)[-1]} {' '.join(arguments)} ended with {code}")

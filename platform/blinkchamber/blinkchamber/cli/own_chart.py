@@ -1,0 +1,76 @@
+"""The options of `chaosblink run --chart`."""
+
+from __future__ import annotations
+
+import functools
+import os
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import click
+
+from chaosblink.cli import run_commands
+from chaosblink.cli.options import progress
+from chaosblink.platforms import TARGET, PlatformError
+
+_OPTIONS: dict[str, dict[str, Any]] = {
+    "--chart": {"metavar": "CHART", "help": "Install this Helm chart on a new kind cluster, and test it."},
+    "--chart-version": {"metavar": "VERSION", "help": "For a chart in a repository [default: the newest]."},
+    "--release": {"metavar": "NAME", "help": "The release's name [default: release-name]."},
+    "--namespace": {"metavar": "NAME", "help": "The release's namespace [default: default]."},
+    "--manifest": {
+        "metavar": "PATH",
+        "multiple": True,
+        "type": click.Path(path_type=Path),
+        "help": "A file or folder to apply before the chart (repeatable).",
+    },
+    "--before-install": {"metavar": "COMMAND", "help": "Run this before the chart, with the cluster's KUBECONFIG."},
+    "--after-vault": {"metavar": "COMMAND", "help": "Run this once Vault is open, with VAULT_ADDR and VAULT_TOKEN."},
+    "--image": {"metavar": "IMAGE", "multiple": True, "help": "A local image or archive for the nodes (repeatable)."},
+}
+FLAGS = tuple(_OPTIONS)
+_NOT_WITH_A_CHART = {
+    "name": "--name",
+    "context": "--context",
+    "listing": "--list",
+    "conformance": "--conformance or --no-conformance",
+    "include": "--include",
+}
+
+
+def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options for the user's own chart. With --chart, the decorated command is not called."""
+
+    @functools.wraps(command)
+    def either(**choices: Any) -> Any:
+        given = {name: choices.pop(name) for name in (flag[2:].replace("-", "_") for flag in FLAGS)}
+        if given["chart"] is not None:
+            sys.exit(_run(given, choices))
+        if extra := [name for name, value in given.items() if value]:
+            raise PlatformError(f"--{extra[0].replace('_', '-')} needs --chart")
+        return command(**choices)
+
+    for flag, settings in reversed(_OPTIONS.items()):
+        click.option(flag, **settings)(either)
+    return either
+
+
+def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
+    from blinkchamber.own_chart.planning import Request
+    from blinkchamber.own_chart.run import run
+    from chaosblink.platforms._charts.helm import Chart
+
+    if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands._is_given(name)]:
+        raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")
+    if run_commands._is_given("target") and os.environ[TARGET] != "kind":
+        raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
+    if not given["chart"]:
+        raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")
+    names = {key: given[key] for key in ("release", "namespace", "chart_version") if given[key]}
+    chart = Chart(given["chart"], tuple(map(str, choices["files"])), choices["sets"], choices["texts"], **names)
+    commands = given["before_install"] or "", given["after_vault"] or ""
+    request = Request(chart, given["manifest"], *commands, given["image"], choices["file"])
+    options, earlier = run_commands.read_choices(choices)
+    return run(request, options, earlier, choices["keep"], progress())

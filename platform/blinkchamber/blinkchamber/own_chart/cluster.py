@@ -1,0 +1,157 @@
+"""A kind cluster for the length of a command. The user's kubeconfig is never changed."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import shlex
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from kubernetes.config import kube_config
+
+from blinkchamber.cluster import cluster_life
+from blinkchamber.cluster.chart_names import PREFIX, kept
+from blinkchamber.cluster.target import state_of
+from blinkchamber.own_chart.images import Images
+from chaosblink.environment import for_tools
+from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
+from chaosblink.platforms import CONTEXT, TARGET
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import CORE, Api, of_context
+from chaosblink.platforms.kubernetes.changes import set_aside
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.state import write_private
+
+Progress = Callable[[str], None]
+_USUAL_NODES = 4
+
+
+@dataclass
+class Kind:
+    """A kind cluster that has the suite's image."""
+
+    name: str
+    folder: Path
+    """A private folder with the kubeconfig, which names only this cluster."""
+    is_new: bool
+    """Whether this command has created it."""
+    suite_image: str = ""
+
+    @property
+    def context(self) -> str:
+        return f"{PREFIX}{self.name}"
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self.folder / "kubeconfig"
+
+    @cached_property
+    def api(self) -> Api:
+        return of_context(self.context)
+
+    def kubectl(self, *words: str) -> str:
+        """Run kubectl on this cluster and return its output; PlatformError if it fails."""
+        if not (program := shutil.which("kubectl", path=with_tools(os.environ.get("PATH", "")))):
+            raise PlatformError("kubectl is missing: put it on PATH (kubernetes.io/docs/tasks/tools)")
+        command = [program, f"--context={self.context}", *words]
+        done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, errors="replace", check=False)
+        if done.returncode:
+            raise PlatformError(f"kubectl {words[0]} failed: {' '.join(without_secrets(done.stderr).split())[:1000]}")
+        return done.stdout
+
+
+def with_tools(path: str) -> str:
+    """Return a PATH that begins with our cache, which has kubectl and Helm unless the user's will do."""
+    return f"{kept() / 'bin'}{os.pathsep}{path}"
+
+
+def fetch_helm() -> None:
+    """Fetch the pinned Helm if there is none."""
+    if not shutil.which("helm", path=with_tools(os.environ.get("PATH", ""))):
+        cluster_life._script("../platform/kind/tools.sh", "helm")
+
+
+@contextmanager
+def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progress) -> Iterator[Kind]:
+    """Create a cluster with so many nodes in all, and remove it however the block ends, unless `keep`.
+
+    Its name is random, so that no other cluster can be removed by mistake.
+    """
+    name = f"{prefix}-{secrets.token_hex(3)}"
+    kind = Kind(name, state_of(f"{PREFIX}{name}"), is_new=True)
+    kind.folder.mkdir(mode=0o700, parents=True)
+    size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)] * (nodes > _USUAL_NODES)
+    with _selected(kind):
+        try:
+            progress(f"creating the cluster {name} with {nodes} node{'s' * (nodes > 1)}")
+            wanted = (word for recipe in images.recipes.values() for word in ("--image", recipe))
+            cluster_life._script("create-kind-cluster.sh", "--name", name, *size, *wanted)
+            _add_suite(kind, images)
+            yield kind
+        finally:
+            with undisturbed():
+                _end(kind, keep and kind.kubeconfig.exists(), progress)
+
+
+@contextmanager
+def existing(name: str, images: Images) -> Iterator[Kind]:
+    """Use a kind cluster of the user's kubeconfig, and leave it there."""
+    with tempfile.TemporaryDirectory(prefix="chaosblink-kind-") as folder:
+        kind = Kind(name, Path(folder), is_new=False)
+        write_private(kind.kubeconfig, kind.kubectl("config", "view", "--minify", "--flatten").encode())
+        with _selected(kind):
+            _add_suite(kind, images)
+            yield kind
+
+
+def _add_suite(kind: Kind, images: Images) -> None:
+    kind.suite_image = images.hand_over(kind.name)
+    if not any(map(set_aside, kind.api.ask("list nodes", f"{CORE}/nodes")["items"])):
+        kind.kubectl("label", "--overwrite", "node", f"{kind.name}-control-plane", f"{names.SUITE_NODE}=true")
+
+
+def _end(kind: Kind, keep: bool, progress: Progress) -> None:
+    removal = f"chaosblink down --target kind --name {kind.name}"
+    if keep:
+        progress(f"the cluster stays: export KUBECONFIG={shlex.quote(str(kind.kubeconfig))}")
+        progress(f"to remove it: {removal}")
+        return
+    try:
+        cluster_life.Cluster(kind.name, cluster_life.KIND).down()
+    except PlatformError:  # it must hide neither the run's verdict nor an earlier error
+        progress(f"warning: the cluster could not be removed; try `{removal}`")
+    else:
+        progress(f"cluster {kind.name} removed")
+
+
+@contextmanager
+def _selected(kind: Kind) -> Iterator[None]:
+    """Point this process and its children at the cluster. The client library has read KUBECONFIG at its import."""
+    chosen = {"KUBECONFIG": str(kind.kubeconfig), CONTEXT: kind.context, TARGET: "kubernetes"}
+    usual, kube_config.KUBE_CONFIG_DEFAULT_LOCATION = kube_config.KUBE_CONFIG_DEFAULT_LOCATION, str(kind.kubeconfig)
+    try:
+        with exported(chosen):
+            yield
+    finally:
+        kube_config.KUBE_CONFIG_DEFAULT_LOCATION = usual
+
+
+@contextmanager
+def exported(variables: dict[str, str]) -> Iterator[None]:
+    """Set variables of the environment inside the block."""
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(before)

@@ -1,0 +1,95 @@
+"""Finds the local images that a chart needs, and gives them and the suite's to the nodes."""
+
+from __future__ import annotations
+
+import json
+import re
+import tarfile
+from dataclasses import dataclass
+from pathlib import Path
+
+from blinkchamber.cluster import cluster_life
+from blinkchamber.cluster.chart_names import kept
+from blinkchamber.own_chart.planning import Plan
+from chaosblink.instances import PlatformError
+from chaosblink.platforms._charts.objects import text
+from chaosblink.platforms._charts.release import Release
+
+_BUILT_HERE = re.compile(r"blinkchamber\.test/([a-z0-9][a-z0-9-]*):local")
+_NAME = re.compile(r"\w[\w.:/-]*")
+_LOAD, _BUILD = "../platform/kind/load-images.sh", "../platform/images/build.sh"
+
+
+@dataclass(frozen=True)
+class Images:
+    """The images that the nodes cannot pull."""
+
+    recipes: dict[str, str]
+    """The argument of build.sh for each image that is built here, by its short name."""
+    local: tuple[str, ...] = ()
+    """The user's images and archives."""
+
+    @classmethod
+    def of(cls, plan: Plan) -> Images:
+        """Return what the plan needs; PlatformError if one of the user's images is missing or would not be used."""
+        beside = Release([one for found in plan.manifests.values() for one in found])
+        boxes = [box for one in (plan.release, beside) for pods in one.workloads for box in pods.all_containers]
+        given = {full_name(name) for one in plan.request.images for name in _names_in(one)}
+        recipes = {"suite": "suite"}
+        for box in boxes:
+            name, policy = full_name(text(box.spec, "image")), text(box.spec, "imagePullPolicy")
+            if (ours := _BUILT_HERE.fullmatch(name)) and name not in given:
+                file = plan.renderer.path / "images" / f"{ours[1]}.Containerfile"
+                recipes[ours[1]] = str(file) if file.is_file() else ours[1]
+            if (ours or name in given) and (policy == "Always" or (not policy and name.endswith(":latest"))):
+                step = "set its pull policy to IfNotPresent"
+                raise PlatformError(f"{box.workload} always pulls {name}, so the local image is not used: {step}")
+        if named := [one for one in plan.request.images if not Path(one).is_file()]:
+            _load("--check", *named)
+        return cls(recipes, plan.request.images)
+
+    def hand_over(self, cluster: str) -> str:
+        """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
+        cluster_life._script(_BUILD, "--name", cluster, *self.recipes.values())
+        tags = dict(line.split("=") for line in (kept() / "images.env").read_text().split())
+        pairs = [(tags[name], f"blinkchamber.test/{name}:local") for name in self.recipes if name != "suite"]
+        pairs += [
+            (str(Path(one).absolute()), "") if Path(one).is_file() else (one, full_name(one)) for one in self.local
+        ]
+        if pairs:
+            _load("--name", cluster, *(word for pair in pairs for word in pair))
+        return tags["suite"]
+
+
+def full_name(image: str) -> str:
+    """Return an image's name as the nodes store it."""
+    first, slash, _ = image.partition("/")
+    if not (slash and (re.search("[.:]", first) or first == "localhost")):
+        image = f"docker.io/{image}"
+    if image.startswith("docker.io/") and image.count("/") == 1:
+        image = image.replace("/", "/library/")
+    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+
+
+def _names_in(given: str) -> list[str]:
+    """Return the names that an argument of --image gives to the nodes."""
+    if not Path(given).is_file():
+        if not _NAME.fullmatch(given) or given.endswith((".tar", ".tgz", ".tar.gz")):
+            raise PlatformError(f"--image {given!r} is neither a file nor an image's name with a tag")
+        return [given]
+    try:
+        with tarfile.open(given, "r:") as archive:
+            listing = archive.extractfile("manifest.json")
+            found = [str(tag) for one in json.load(listing) for tag in one["RepoTags"] or []] if listing else []
+    except (OSError, tarfile.TarError, LookupError, TypeError, ValueError):
+        found = []
+    if not found:
+        raise PlatformError(f"--image {given} holds no named image: make it with `docker save --output FILE NAME`")
+    return found
+
+
+def _load(*arguments: str) -> None:
+    try:
+        cluster_life._script(_LOAD, *arguments)
+    except PlatformError:
+        raise PlatformError("the images cannot be loaded; the lines above say why") from None

@@ -1,0 +1,244 @@
+"""Installs a chart with its prerequisites, and waits until all its pods are ready."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from blinkchamber import helm
+from blinkchamber.cluster._children import run_to_end
+from blinkchamber.own_chart import nodes
+from blinkchamber.own_chart.cluster import Kind, with_tools
+from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
+from blinkchamber.own_chart.planning import DEFINITION, Plan
+from blinkchamber.own_chart.watching import Progress, Watch
+from chaosblink.environment import of_caller
+from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
+from chaosblink.locations import RUNS
+from chaosblink.platforms._charts.helm import program
+from chaosblink.platforms._charts.objects import at, each, listed, text, texts
+from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing
+from chaosblink.platforms.kubernetes.listing import ready
+from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.waiting import require
+
+if TYPE_CHECKING:
+    from blinkchamber.own_chart.set_up import SetUp
+
+LONGEST_S = 3600
+"""Seconds for one step of an installation that keeps making progress."""
+_OPERATOR_ANSWERS_S = 120
+_NOT_YET = re.compile("no matches for kind|failed calling webhook|namespaces .* not found")
+"""How kubectl fails if an object needs another one of the same manifests."""
+_INJECT, _INJECTED = "vault.hashicorp.com/agent-inject", "vault.hashicorp.com/agent-inject-status"
+_INJECTS_AFTER_S = 15
+"""Seconds from the readiness of Vault's injector until its webhook certainly has its certificate."""
+_NETWORKING = "/apis/networking.k8s.io/v1"
+
+
+class Installation:
+    """One chart in one cluster."""
+
+    def __init__(self, kind: Kind, plan: Plan, progress: Progress) -> None:
+        self.kind, self.plan, self._progress = kind, plan, progress
+        self._namespaces = sorted({plan.namespace, *plan.release.namespaces})
+        self.watch = Watch(kind.api, None if kind.is_new else self._namespaces, progress)
+        self.notes: list[str] = []
+        """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
+        self.files: dict[str, str] = {}
+        """Texts that are saved beside the logs, by their names."""
+        self._made: list[str] = []
+        self._vault_was_open = False
+
+    def note(self, *sentences: str) -> None:
+        for sentence in (one for one in sentences if one not in self.notes):
+            self.notes.append(sentence)
+            self._progress(sentence)
+
+    def install(self, set_up: SetUp | None = None) -> None:
+        """Apply the prerequisites and install the chart. `set_up` unseals Vault meanwhile.
+
+        Helm itself does not wait for the pods, because they may need a hook that would only run afterwards.
+        """
+        self._make_namespaces()
+        self.kind.kubectl("config", "set-context", self.kind.context, f"--namespace={self.plan.namespace}")
+        for path, found in self.plan.manifests.items():
+            self._apply(path)
+            if any(one.kind == DEFINITION or one.kind.endswith("WebhookConfiguration") for one in found):
+                _until(lambda: self.watch.is_done(self.watch.snapshot()))
+        if command := self.plan.request.before_install:
+            self._run("--before-install", command, {})
+        self.note(*nodes.imitate_storage(self.kind.api, self.plan.release))
+        self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
+        self.watch.moved()
+        try:
+            arguments = [f"--timeout={LONGEST_S}s", *self.plan.renderer.installation()]
+            self._helm("install", *arguments, meanwhile=lambda: self._look(set_up, Awaited("Helm", Why.STARTING)))
+        except helm.HelmError as error:
+            troubles = [one for one in self.watch.snapshot().awaited() if one.why.is_trouble]
+            raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
+        _until(lambda: self._look(set_up))
+        self._progress("all pods are ready")
+
+    def admit_suite(self) -> None:
+        """Let the suite's clients reach the pods that the chart's NetworkPolicies shield."""
+        policies = self.watch.listed(_NETWORKING, "networkpolicies")
+        shielding = [one for one in policies if "Ingress" in listed(one, "spec", "policyTypes")]
+        suite = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": names.NAMESPACE}}}
+        for index, one in enumerate(shielding):
+            metadata = {"name": f"chaosblink-{index}", "namespace": one["metadata"]["namespace"]}
+            spec = {"podSelector": at(one, "spec", "podSelector"), "ingress": [{"from": [suite]}]}
+            twin = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
+            Applier(self.kind.api).apply([twin])
+            self.note("Further NetworkPolicies let the suite's clients in.")
+
+    def save_logs(self) -> None:
+        """Save the pods' logs and the events, unless the cluster does not answer."""
+        folder = RUNS.with_name("chart-logs") / f"{time.strftime('%Y%m%d-%H%M%S')}-{self.kind.name}"
+        try:
+            self.watch.save(folder, self.files)
+        except (PlatformError, OSError) as error:
+            self._progress(f"warning: the pods' logs could not be saved: {error}")
+        else:
+            self._progress(f"the pods' logs and events: {folder}")
+
+    def remove(self) -> None:
+        """Remove the release and the namespaces that were made for it."""
+        if self.plan.namespace in self._made:
+            with suppress(helm.HelmError):  # it may not be installed
+                self._helm("uninstall", self.plan.request.chart.release, "--no-hooks")
+        if self._made:
+            self.kind.kubectl("delete", "namespace", "--ignore-not-found", *self._made)
+
+    def _helm(self, *words: str, meanwhile: Callable[[], object] = lambda: None) -> None:
+        where = f"--kube-context={self.kind.context}", f"--namespace={self.plan.namespace}"
+        helm.run(*words, *where, meanwhile=meanwhile, path=program())
+
+    def _make_namespaces(self) -> None:
+        """Create them so that Helm adopts any that the chart makes itself. In a shared cluster, all must be new."""
+        chart = self.plan.request.chart
+        owner = {"meta.helm.sh/release-name": chart.release, "meta.helm.sh/release-namespace": chart.namespace}
+        for name in self._namespaces:
+            metadata = {"name": name, "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": owner}
+            try:
+                self.kind.api.ask(f"create namespace {name}", f"{CORE}/namespaces", "POST", {"metadata": metadata})
+            except Conflict:
+                if not self.kind.is_new:
+                    raise PlatformError(f"{self.kind.context} has a namespace {name} already: remove it") from None
+            else:
+                self._made.append(name)
+
+    def _apply(self, path: Path) -> None:
+        self._progress(f"applying {path}")
+        deadline = time.monotonic() + _OPERATOR_ANSWERS_S
+
+        def applied() -> bool:
+            try:
+                self.kind.kubectl("apply", "--server-side", "--force-conflicts", "--recursive", f"--filename={path}")
+            except PlatformError as error:
+                if _NOT_YET.search(str(error)) and time.monotonic() < deadline:
+                    return False
+                raise PlatformError(f"--manifest {path}: {error}") from None
+            return True
+
+        _until(applied)
+
+    def _run(self, option: str, command: str, variables: dict[str, str]) -> None:
+        """Run a command of the user. No variable may lead it to another cluster, or beside ours to another Vault."""
+        foreign = (*helm.REDIRECTING, "KUBERNETES_MASTER", *(("VAULT_", "BAO_") if variables else ()))
+        own = {name: value for name, value in of_caller().items() if not name.startswith(foreign)}
+        own |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
+        self._progress(f"running the command of {option}")
+        if code := run_to_end(["sh", "-c", command], own | variables | {"PATH": with_tools(own.get("PATH", ""))}):
+            raise PlatformError(f"the command of {option} ended with exit code {code}; its output is above")
+        self.watch.moved()
+
+    def _look(self, set_up: SetUp | None, *also: Awaited) -> bool:
+        """Take the next steps, and return whether everything is ready."""
+        try:
+            vault = list(self._open_vault(set_up)) if set_up else []
+            seen = self.watch.snapshot()
+            return self.watch.is_done(seen, [*also, *vault, *self._uninjected(seen), *self._operated(seen)])
+        except Away as error:
+            return self.watch.is_done(Snapshot([], [], [], []), [Awaited("the cluster", Why.STARTING, str(error))])
+
+    def _open_vault(self, set_up: SetUp) -> Iterator[Awaited]:
+        set_up.advance()
+        command = self.plan.request.after_vault
+        if set_up.vault_is_open and not self._vault_was_open:
+            if command:
+                with set_up.vault_variables() as variables:
+                    self._run("--after-vault", command, variables)
+            self._vault_was_open = True
+            self.watch.moved()
+        if not set_up.vault_is_open and (command or self.plan.release.of_kind("vault")):
+            yield Awaited("Vault", Why.STARTING, set_up.waits_for)
+
+    def _uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
+        """Replace the pods that lack Vault's agent because they were made before its injector was ready."""
+        injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and ready(pod)]
+        times = [one for pod in injectors for one in each(pod, "status", "conditions") if one["type"] == "Ready"]
+        since = min((_seconds(one["lastTransitionTime"]) for one in times), default=None)
+        for metadata in (
+            pod["metadata"] for pod in seen.pods if text(pod, "status", "phase") in ("Pending", "Running")
+        ):
+            said = texts(metadata, "annotations")
+            if since is None or said.get(_INJECT) != "true" or _INJECTED in said or not metadata.get("ownerReferences"):
+                continue
+            if _seconds(metadata["creationTimestamp"]) < since + _INJECTS_AFTER_S:
+                with suppress(Missing, Conflict):
+                    changes.delete_pod(self.kind.api, metadata["namespace"], metadata["name"], metadata["uid"], 1)
+                self.note("Pods that were made before Vault's injector was ready had no secrets, and were replaced.")
+                self.watch.moved()
+                yield Awaited(metadata["name"], Why.STARTING, "it is being replaced")
+
+    def _operated(self, seen: Snapshot) -> Iterator[Awaited]:
+        """Yield the workloads for which an operator has not yet made all pods."""
+        for pods in (one for one in self.plan.release.workloads if one.operated):
+            own = pods.labels.items() - texts(pods.operated, "metadata", "labels").items()
+            made = [pod for pod in seen.pods if own <= texts(pod, "metadata", "labels").items()]
+            if len(made) < pods.replicas:
+                yield Awaited(str(pods), Why.STARTING, f"its operator has made {len(made)} of {pods.replicas} pods")
+
+
+@contextmanager
+def installation(kind: Kind, plan: Plan, progress: Progress, keep: bool = False) -> Iterator[Installation]:
+    """Yield a chart that is still to be installed. If the block fails, save the logs before anything is removed.
+
+    With `keep`, the chart stays in the cluster.
+    """
+    made = Installation(kind, plan, progress)
+    try:
+        yield made
+    except BaseException:
+        with suppress(KeyboardInterrupt):  # a second Ctrl-C skips only this
+            made.save_logs()
+        raise
+    finally:
+        if not keep:
+            with undisturbed():
+                made.remove()
+
+
+def _until(step: Callable[[], bool]) -> None:
+    """Repeat a step until it returns true. Unlike elsewhere, an error ends the wait."""
+
+    def turn() -> bool | Exception:
+        try:
+            return step()
+        except Exception as error:
+            return error
+
+    if isinstance(outcome := require(turn, LONGEST_S, "the installation is ready", every=1.5), Exception):
+        raise outcome
+
+
+def _seconds(stamp: str) -> float:
+    return datetime.fromisoformat(stamp).timestamp()

@@ -1,0 +1,181 @@
+"""Decides how many nodes a chart needs, and gives a new cluster the labels and storage classes that it names."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import psutil
+from kubernetes.utils import parse_quantity
+
+from chaosblink.instances import PlatformError
+from chaosblink.platforms._charts.objects import at, each, flattened, listed, number, plain, text, texts
+from chaosblink.platforms._charts.release import Release, Workload
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.agent_placement import REQUIRED
+from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Conflict
+from chaosblink.platforms.kubernetes.changes import nodes_by_use
+
+FEWEST, MOST = 3, 8
+"""The number of nodes for the chart's pods. The suite has one more."""
+_PODS_OF_A_NODE = 100
+_HOST = "kubernetes.io/hostname"
+_SET_BY_KUBELET = (_HOST, "kubernetes.io/os", "kubernetes.io/arch")
+_CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
+_SMALLER = "lower the requests or the replicas in a further values file"
+
+
+class Size(NamedTuple):
+    """An amount of CPU and memory."""
+
+    cores: float
+    gib: float
+
+    def __str__(self) -> str:
+        return f"{round(self.cores, 2):g} cores and {round(self.gib, 1):g} GiB"
+
+    def less(self, other: Size) -> Size:
+        return Size(self.cores - other.cores, self.gib - other.gib)
+
+
+_ON_CONTROL_PLANE, _ON_WORKER = Size(1.1, 0.5), Size(0.45, 0.5)
+"""Upper limits for what Kubernetes' own pods and our agent request on a node."""
+
+
+def machine() -> Size:
+    """Return what each of kind's nodes offers: the whole machine, although they share it."""
+    return Size(psutil.cpu_count() or 1, psutil.virtual_memory().total / 2**30)
+
+
+def needed(release: Release, node: Size) -> int:
+    """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
+    for pods in (one for one in release.workloads if one.replicas):
+        if min((free := node.less(_ON_WORKER)).less(asked := _requested(pods))) < 0:
+            raise PlatformError(f"a pod of {pods} requests {asked}, but a node here has {free} free: {_SMALLER}")
+    servers = sorted(_lasting(release), key=_requested, reverse=True)
+    if sum(one.replicas for one in servers) > MOST * _PODS_OF_A_NODE:
+        raise PlatformError(f"the chart has more than {MOST * _PODS_OF_A_NODE} pods: {_SMALLER}")
+    for count in range(FEWEST, MOST + 1):
+        if not (left := _left_over(servers, [node.less(_ON_CONTROL_PLANE), *[node.less(_ON_WORKER)] * (count - 1)])):
+            return count
+    raise PlatformError(f"the pods of {left} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
+
+
+def overbooked(release: Release, available: Size) -> Iterator[str]:
+    """Yield a sentence if the pods together request more than the machine has."""
+    every = [(_requested(pods), pods.replicas) for pods in _lasting(release)]
+    total = Size(sum(one.cores * count for one, count in every), sum(one.gib * count for one, count in every))
+    if min(available.less(total)) < 0:
+        yield f"The chart's pods request {total}, but kind's nodes share {available}, so times may be longer."
+
+
+def _lasting(release: Release) -> list[Workload]:
+    return [one for one in release.workloads if not one.is_job and one.object.kind != "DaemonSet"]
+
+
+def _requested(pods: Workload) -> Size:
+    """Return what the scheduler reserves for one pod. A limit without a request counts as one."""
+
+    def amount(resources: dict[str, Any], key: str) -> float:
+        written = text(resources, "requests", key) or text(resources, "limits", key) or "0"
+        try:
+            return float(parse_quantity(written))
+        except ValueError:
+            raise PlatformError(f"{pods} requests {written[:20]!r} of {key}, which is no quantity") from None
+
+    def total(key: str) -> float:
+        own = sum(amount(at(box.spec, "resources"), key) for box in pods.containers)
+        own += amount(at(pods.operated, "spec", "resources"), key)
+        return max([own, *(amount(at(box.spec, "resources"), key) for box in pods.init_containers)])
+
+    return Size(total("cpu"), total("memory") / 2**30)
+
+
+def _left_over(servers: list[Workload], free: list[Size]) -> Workload | None:
+    """Put each pod on the emptiest node that admits it, as the scheduler does. Return the first that finds none."""
+    placed: list[list[Workload]] = [[] for _ in free]
+    for pods in servers:
+        asked = _requested(pods)
+        for _ in range(pods.replicas):
+            roomy = [node for node, room in enumerate(free) if min(room.less(asked)) >= 0]
+            if not (possible := [node for node in roomy if _admits(placed[node], pods)]):
+                return pods
+            chosen = max(possible, key=lambda node: (free[node], -len(placed[node])))
+            free[chosen] = free[chosen].less(asked)
+            placed[chosen].append(pods)
+    return None
+
+
+def _admits(neighbours: list[Workload], pods: Workload) -> bool:
+    # The suite's node stays empty, and a spread over hosts counts it.
+    spreads = [one for one in each(pods.spec, "topologySpreadConstraints") if text(one, "topologyKey") == _HOST]
+    for spread in (one for one in spreads if text(one, "whenUnsatisfiable") != "ScheduleAnyway"):
+        if sum(_selects(pods, spread, other) for other in neighbours) >= number(spread, "maxSkew", default=1):
+            return False
+    return not any(_avoids(pods, other) or _avoids(other, pods) for other in set(neighbours))
+
+
+def _avoids(pods: Workload, other: Workload) -> bool:
+    if pods is other and text(pods.operated, "spec", "affinity", "podAntiAffinityType") == "required":
+        return True
+    return any(_selects(pods, term, other) for term in each(pods.spec, "affinity", "podAntiAffinity", REQUIRED))
+
+
+def _selects(pods: Workload, term: dict[str, Any], other: Workload) -> bool:
+    is_near = other.namespace in (listed(term, "namespaces") or [pods.namespace])
+    return is_near and term.get("labelSelector") is not None and other.may_match(at(term, "labelSelector"))
+
+
+def labels(release: Release, count: int) -> list[dict[str, str]]:
+    """Return the labels of each node: those that pods select, and a zone of its own for each key of a topology."""
+    wanted: dict[str, list[str]] = {}
+    for pods in release.workloads:
+        for key, value in texts(pods.spec, "nodeSelector").items():
+            wanted.setdefault(key, []).append(value)
+        for term in each(pods.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
+            for one in (one for one in each(term, "matchExpressions") if text(one, "operator") in ("In", "Exists")):
+                wanted.setdefault(text(one, "key"), []).extend(map(plain, listed(one, "values")))
+        apart = each(pods.spec, "affinity", "podAntiAffinity", REQUIRED)
+        for one in (*apart, *each(pods.spec, "topologySpreadConstraints")):
+            wanted.setdefault(text(one, "topologyKey"), [])
+    choices = {
+        key: list(dict.fromkeys(values)) or [f"kind-{node + 1}" for node in range(count)]
+        for key, values in wanted.items()
+        if key not in ("", names.SUITE_NODE, *_SET_BY_KUBELET)
+    }
+    return [{key: values[node % len(values)] for key, values in choices.items()} for node in range(count)]
+
+
+def storage_classes(release: Release) -> list[str]:
+    """Return the storage classes that the chart names and does not make."""
+    specs = [spec for one in release.objects for spec in (one.spec, *each(one.spec, "volumeClaimTemplates"))]
+    fields = [(path[-1], value) for spec in specs for path, value in flattened(spec)]
+    named = {str(value) for key, value in fields if key in ("storageClassName", "storageClass") and value}
+    return sorted(named - {one.name for one in release.every("StorageClass")})
+
+
+def arrange(api: Api, release: Release) -> Iterator[str]:
+    """Open all nodes but the suite's to the chart's pods, and yield a sentence on each thing that is imitated."""
+    suites, others = nodes_by_use(api)
+    chosen = labels(release, len(others))
+    for node, its in zip(others, chosen, strict=True):
+        _change(api, node, {"metadata": {"labels": its}, "spec": {"taints": None}})
+    for node in suites:
+        _change(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE, "effect": "NoSchedule"}]}})
+    if chosen[0]:
+        yield f"kind's nodes got the labels that the chart asks for: {', '.join(chosen[0])}."
+
+
+def imitate_storage(api: Api, release: Release) -> Iterator[str]:
+    """Create the storage classes that the cluster lacks, and yield a sentence on each."""
+    for name in storage_classes(release):
+        body = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name}}
+        local = {"provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer"}
+        with suppress(Conflict):
+            api.ask(f"create storage class {name}", _CLASSES, "POST", body | local)
+            yield f"A folder on each node stands in for the storage class {name}."
+
+
+def _change(api: Api, node: str, body: dict[str, Any]) -> None:
+    api.ask(f"change node {node}", f"{CORE}/nodes/{node}", "PATCH", body, REPLACE)

@@ -1,0 +1,125 @@
+"""Reads a chart and its prerequisites, and refuses what cannot work before anything is created."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+
+from chaosblink.instances import PlatformError, refuse
+from chaosblink.judgement.rule_results import FAIL
+from chaosblink.locations import RUNS
+from chaosblink.platforms._charts import objects, reading
+from chaosblink.platforms._charts.helm import Chart, Renderer
+from chaosblink.platforms._charts.objects import Object, text
+from chaosblink.platforms._charts.rules import Subject
+from chaosblink.platforms.kubernetes import names
+from chaosblink.report._chart_reading import ChartReading
+
+Progress = Callable[[str], None]
+DEFINITION = "CustomResourceDefinition"
+_A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
+"""The rules that miss an object or a server, which one of the user's commands may add."""
+
+
+@dataclass(frozen=True)
+class Request:
+    """A chart with its prerequisites, as the user has named them."""
+
+    chart: Chart
+    manifests: tuple[Path, ...] = ()
+    before_install: str = ""
+    after_vault: str = ""
+    images: tuple[str, ...] = ()
+    corrections: Path | None = None
+
+    @property
+    def has_command(self) -> bool:
+        return bool(self.before_install or self.after_vault)
+
+
+@dataclass(frozen=True)
+class Plan:
+    """A request in which the reading has found no obstacle."""
+
+    request: Request
+    renderer: Renderer
+    release: Subject
+    manifests: dict[Path, list[Object]]
+    findings: dict[str, str]
+    """A sentence for each broken rule that does not stop the installation."""
+
+    @property
+    def namespace(self) -> str:
+        return self.request.chart.namespace
+
+    @property
+    def may_have_more(self) -> bool:
+        """Whether the cluster may get servers that the chart's render does not show."""
+        return bool(self.request.has_command or self.manifests or self.release.foreign or self.request.corrections)
+
+
+@contextmanager
+def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterator[Plan]:
+    """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
+    _check_places(request.chart)
+    manifests = {path.absolute(): _manifests(path) for path in request.manifests}
+    beside = [one for found in manifests.values() for one in found]
+    with reading.opened(request.chart, off, beside=beside) as (read, renderer, release):
+        _refuse_obstacles(read, request)
+        assert release
+        if not request.before_install:
+            refuse(_unknown_kinds(release, [*beside, *objects.parse(renderer.definitions(), "the chart's crds")]))
+        findings = {
+            one.rule: f"Reading the chart: {one.why} (rule {one.rule})." for one in read.results if one.status == FAIL
+        }
+        progress(f"read the chart: {len(release.objects)} objects, with {', '.join(read.servers) or 'no known server'}")
+        for line in findings.values():
+            progress(f"warning: {line}")
+        if read.expected and not (manifests or request.has_command):
+            progress(f"expected from outside the chart: {'; '.join(read.expected)}")
+        yield Plan(request, renderer, release, manifests, findings)
+
+
+def _check_places(chart: Chart) -> None:
+    if not re.fullmatch("[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", chart.namespace):
+        raise PlatformError(f"--namespace {chart.namespace!r}: it takes up to 63 lower-case letters, digits and dashes")
+    if chart.namespace == names.NAMESPACE or chart.namespace.startswith("kube-"):
+        raise PlatformError(f"the namespace {chart.namespace} is taken: name another with --namespace")
+    folder, ignored = Path(chart.source), Path(chart.source, ".helmignore")
+    is_inside = folder.is_dir() and RUNS.resolve().is_relative_to(folder.resolve())
+    if is_inside and not (ignored.is_file() and b"reports" in ignored.read_bytes()):
+        raise PlatformError(f"Helm would install the reports as part of the chart: add the line reports/ to {ignored}")
+
+
+def _manifests(path: Path) -> list[Object]:
+    if not (path.is_dir() or path.is_file()):
+        raise PlatformError(f"--manifest {path}: there is no such file or folder")
+    if (path / "Chart.yaml").exists():
+        raise PlatformError(f"--manifest {path} is a chart: install it with --before-install 'helm install ...'")
+    return objects.read(str(path.absolute()))
+
+
+def _refuse_obstacles(read: ChartReading, request: Request) -> None:
+    certain = [one for one in read.obstacles if not (request.has_command and one.rule in _A_COMMAND_MAY_CURE)]
+    if not certain:
+        return
+    click.echo(read.text(), err=True)
+    supply = ", or supply what is missing with --manifest or --before-install"
+    may_be_supplied = any(one.rule in _A_COMMAND_MAY_CURE for one in certain)
+    raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply * may_be_supplied}")
+
+
+def _unknown_kinds(release: Subject, others: list[Object]) -> Iterator[str]:
+    """Yield a line for each group of objects that Kubernetes does not have, and that nothing defines."""
+    defined = {text(one.spec, "group") for one in (*release.objects, *others) if one.kind == DEFINITION}
+    for group, one in {one.group: one for one in release.objects}.items():
+        if "." in group and not group.endswith(".k8s.io") and group not in defined:
+            yield (
+                f"the chart's {one} needs the operator of {group}: "
+                "install it with --manifest or --before-install, or turn that part off"
+            )

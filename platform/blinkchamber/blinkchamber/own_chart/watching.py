@@ -1,0 +1,158 @@
+"""Watches an installation: shows what it waits for, gives up when it is stuck, and saves the logs."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from pathlib import Path
+
+from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
+from chaosblink.instances import PlatformError
+from chaosblink.platforms._charts.objects import each, text
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
+from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
+from chaosblink.platforms.redaction import SHORTEST, without_secrets
+from chaosblink.state import write_private
+
+Progress = Callable[[str], None]
+SYSTEM = ("kube-system", "local-path-storage", names.NAMESPACE)
+STUCK_AFTER_S = 600
+"""Seconds without progress after which any installation is given up."""
+WHILE_A_JOB_RUNS_S = 240
+"""The same with a trouble, if a Job that may cure it is at work."""
+TROUBLES = {
+    Why.FAILED: (0, "correct it"),
+    Why.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
+    Why.PULL_FAILS: (90, "check the network, or pull it yourself and load it with --image"),
+    Why.REFUSED: (60, "correct the chart, or supply what is missing with --manifest"),
+    Why.NO_NODE: (60, "lower its requests or relax its placement in a further values file"),
+    Why.LACKS: (60, "supply it with --manifest, --before-install or --after-vault"),
+    Why.CRASHES: (120, "correct it, or turn that part off in a further values file"),
+}
+"""For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
+_SHOWN_EVERY_S, _SHOWN, _LOG_LINES, _TAIL = 10, 6, 1000, 15
+
+
+class Watch:
+    """Watches these namespaces, or with None all that do not belong to Kubernetes or the suite."""
+
+    def __init__(
+        self,
+        api: Api,
+        namespaces: Collection[str] | None,
+        progress: Progress,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._api, self._namespaces, self._progress, self._clock = api, namespaces, progress, clock
+        self._reached: set[str] = set()
+        self._named: set[tuple[str, Why]] = set()
+        self._moved, self._shown = clock(), (-float("inf"), "")
+
+    def listed(self, root: str, resource: str, **query: str) -> list[Json]:
+        """Return the objects of one kind in the watched namespaces."""
+        if self._namespaces is not None:
+            paths = [f"{root}/namespaces/{namespace}/{resource}" for namespace in self._namespaces]
+            return [one for path in paths for one in self._api.ask(f"list {resource}", path, **query)["items"]]
+        found = self._api.ask(f"list {resource}", f"{root}/{resource}", **query)["items"]
+        return [one for one in found if one["metadata"]["namespace"] not in SYSTEM]
+
+    def pods(self) -> list[Json]:
+        return self.listed(CORE, "pods")
+
+    def snapshot(self) -> Snapshot:
+        workloads = [one for kind in ("deployments", "statefulsets", "daemonsets") for one in self.listed(APPS, kind)]
+        warnings = sorted(self.listed(CORE, "events", fieldSelector="type=Warning"), key=_when)
+        return Snapshot(self.pods(), workloads, self.listed("/apis/batch/v1", "jobs"), warnings)
+
+    def moved(self) -> None:
+        """Note progress that the cluster's objects do not show."""
+        self._moved = self._clock()
+
+    def is_done(self, seen: Snapshot, also: Collection[Awaited] = ()) -> bool:
+        """Show what is awaited, and return whether nothing is; PlatformError if the installation is stuck."""
+        if not (milestones := seen.milestones()) <= self._reached:
+            self._reached |= milestones
+            self.moved()
+        awaited = [*seen.awaited(), *also]
+        troubles = [one for one in awaited if one.why.is_trouble]
+        for one in (one for one in troubles if (one.name, one.why) not in self._named):
+            self._named.add((one.name, one.why))
+            self._progress(f"cannot start: {without_secrets(str(one))}")
+        idle = self._clock() - self._moved
+        if lasting := [one for one in troubles if idle >= _patience(one.why, {other.why for other in awaited})]:
+            raise self.failure(f"the chart does not start; {TROUBLES[lasting[0].why][1]}", lasting)
+        if awaited and idle >= STUCK_AFTER_S:
+            raise self.failure(f"the installation has made no progress for {STUCK_AFTER_S} s", awaited)
+        self._show(awaited)
+        return not awaited
+
+    def _show(self, awaited: list[Awaited]) -> None:
+        shown = [one.name.rpartition("/")[2] for one in awaited]
+        line = ", ".join(shown[:_SHOWN]) + (f" and {len(shown) - _SHOWN} more" if shown[_SHOWN:] else "")
+        at, before = self._shown
+        if line and self._clock() - at >= _SHOWN_EVERY_S * (6 if line == before else 1):
+            self._shown = self._clock(), line
+            self._progress(f"waiting for {line}")
+
+    def failure(self, headline: str, causes: list[Awaited]) -> PlatformError:
+        """Return an error that lists the causes, and has the end of the first one's log."""
+        known = self.secrets()
+        error = PlatformError(without_secrets("\n  ".join([headline, *map(str, causes[:_SHOWN])]), known))
+        if container := next((one.container for one in causes if one.container), None):
+            log = self._log(*container, _TAIL, previous=True) or self._log(*container, _TAIL)
+            error.log_tail = without_secrets(log, known)
+        return error
+
+    def secrets(self) -> set[str]:
+        """Return the values of the Secrets, so that they can be removed from what is shown."""
+        found: set[str] = set()
+        with suppress(PlatformError):
+            for one in self.listed(CORE, "secrets", fieldSelector="type!=helm.sh/release.v1"):
+                held = self._api.secret(one["metadata"]["namespace"], one["metadata"]["name"])
+                found |= {value.decode(errors="replace").strip() for value in held.values()}
+        return {value for value in found if len(value) >= SHORTEST}
+
+    def save(self, folder: Path, further: dict[str, str]) -> None:
+        """Write the pods' states, the events, the end of each container's log and further files, without secrets."""
+        known, pods = self.secrets(), self.pods()
+        texts = {
+            **{name: [content] for name, content in further.items()},
+            "pods.txt": [
+                f"{text(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
+            ],
+            "events.txt": [
+                f"{_when(one)} {one.get('type')} {text(one, 'involvedObject', 'name')}: {one.get('message')}"
+                for one in sorted(self.listed(CORE, "events"), key=_when)
+            ],
+        }
+        for pod in pods:
+            for box in (*each(pod, "status", "initContainerStatuses"), *each(pod, "status", "containerStatuses")):
+                place = pod["metadata"]["namespace"], pod["metadata"]["name"], box["name"]
+                earlier = self._log(*place, _LOG_LINES, previous=True) if box["restartCount"] else ""
+                texts[f"{'_'.join(place)}.log"] = [earlier, self._log(*place, _LOG_LINES)]
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for name, lines in texts.items():
+            if content := "\n".join(filter(None, lines)):
+                write_private(folder / name, f"{without_secrets(content, known)}\n".encode())
+
+    def _log(self, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> str:
+        try:
+            found = self._api.lines(namespace, pod, container, tailLines=lines, previous=str(previous).lower())
+            log = "\n".join(line[:2000] for line in found)
+        except PlatformError:  # it has never run
+            return ""
+        return "" if log.startswith("unable to retrieve container logs") else log
+
+
+def _patience(trouble: Why, others: set[Why]) -> float:
+    """Return the seconds for which a trouble may last. A pod whose image is on its way may still cure it."""
+    seconds = TROUBLES[trouble][0]
+    if seconds and Why.PULLING in others:
+        return STUCK_AFTER_S
+    return WHILE_A_JOB_RUNS_S if Why.WORKING in others and trouble in (Why.LACKS, Why.CRASHES) else seconds
+
+
+def _when(event: Json) -> str:
+    return text(event, "lastTimestamp") or text(event, "eventTime")

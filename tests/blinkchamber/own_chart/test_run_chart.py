@@ -1,0 +1,222 @@
+"""`run --chart` with real Helm for the reading, and a mock in place of the cluster, its scripts and the run's Job."""
+
+import datetime
+import json
+import os
+import signal
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import psutil
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from blinkchamber import helm
+from blinkchamber.cluster import cluster_life
+from blinkchamber.cluster._children import run_to_end
+from blinkchamber.own_chart import cluster, faults, findings, images, installing, run
+from chaosblink.cli import main
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.rule_results import FAIL, PASS, RuleResult
+from chaosblink.report._readiness import Readiness
+from chaosblink.runs import from_job, run_folder
+from tests.support import synthetic_run
+from tests.support.kubernetes.fake_api import FakeApi
+from tests.support.kubernetes.starting_pods import running, waiting
+
+pytestmark = pytest.mark.usefixtures("has_helm")
+SERVER = """
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      containers:
+        - name: server
+          image: {{ .Values.image | default "redis:7" }}
+          ports: [{containerPort: 6379}]
+          envFrom: [{configMapRef: {name: {{ .Values.settings | default "elsewhere" }} }}]
+          resources: {requests: {cpu: {{ .Values.cpu | default "10m" }} }}
+{{ with .Values.monitored }}
+---
+{apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: db}}
+{{ end }}
+"""
+PODS = {"namespace": "shop", "selector": "app=db"}
+ENTRIES = {"redis": PODS | {"secret": "db"}, "sentinel": PODS}
+LISTS = {
+    "/api/v1": ("pods", "events", "secrets", "nodes"),
+    "/apis/apps/v1": ("deployments", "statefulsets", "daemonsets"),
+    "/apis/batch/v1": ("jobs",),
+    "/apis/networking.k8s.io/v1": ("networkpolicies",),
+}
+
+
+class World:
+    """Everything outside the command. `steps` lists what it was asked to do, in order."""
+
+    def __init__(self, folder):
+        self.folder, self.steps, self.rule, self.fails_at = folder, [], PASS, {}
+        self.api = FakeApi({f"{root}/{kind}": {"items": []} for root, kinds in LISTS.items() for kind in kinds})
+        for name, labels in (("a", {}), ("suite", {"chaosblink.io/suite": "true"})):
+            self.api.objects[f"/api/v1/nodes/{name}"] = node = {"metadata": {"name": name, "labels": labels}}
+            self.api.objects["/api/v1/nodes"]["items"].append(node)
+        self.api.objects["/api/v1/namespaces"] = {}
+        self.api.objects["/api/v1/namespaces/shop/pods/db-0/log"] = "started with s3cr3t-value\n"
+        self.api.objects["/api/v1/secrets"]["items"] = [{"metadata": {"name": "db", "namespace": "shop"}}]
+        self.api.objects["/api/v1/namespaces/shop/secrets/db"] = {"data": {"key": "czNjcjN0LXZhbHVl"}}
+        self.pods = self.api.objects["/api/v1/pods"]["items"] = [running("db-0")]
+
+    def step(self, name):
+        self.steps.append(name)
+        if name in self.fails_at:
+            raise self.fails_at[name]
+
+    def script(self, path, *words):
+        if path.startswith("create"):
+            self.api.kubeconfig(Path(os.environ["KUBECONFIG"]), f"kind-{words[1]}")
+        self.step(Path(path).stem.partition("-")[0])
+
+    def conformance(self, *_):
+        rule = RuleResult("redis-candidate", "redis", "", "A replica can take over", self.rule, "there is none")
+        return Readiness([rule], ["db-0"], "", datetime.datetime.now(), 1)
+
+    def job(self, _api, _job, _folder, _progress, amend):
+        self.step("run")
+        folder = synthetic_run.build(self.folder / "runs/1", ["redis-master-kill"], rounds=1)
+        amend([folder])
+        return 0, [folder]
+
+    def ask(self, *words):
+        given = ["run", "--chart", self.folder / "shop", "--namespace", "shop", *words]
+        return CliRunner().invoke(main, list(map(str, given)))
+
+
+@pytest.fixture
+def world(tmp_path, monkeypatch):
+    (tmp_path / "shop/templates").mkdir(parents=True)
+    (tmp_path / "shop/Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.2.3}")
+    (tmp_path / "shop/templates/db.yaml").write_text(SERVER)
+    (tmp_path / "images.env").write_text("suite=blinkchamber.test/suite:1\n")
+    (tmp_path / "users-kubeconfig").write_text("current-context: production\n")
+    made = World(tmp_path)
+    set_up = SimpleNamespace(advance=lambda: None, vault_is_open=False, platform=lambda: ENTRIES)
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
+    monkeypatch.setattr(cluster_life, "_script", made.script)
+    monkeypatch.setattr(images, "kept", lambda: tmp_path)
+    monkeypatch.setattr(cluster.Kind, "kubectl", lambda _, verb, *__: verb == "apply" and made.step(verb))
+    monkeypatch.setattr(helm, "run", lambda verb, *_, **__: made.step(verb))
+    monkeypatch.setattr(run, "SetUp", lambda *_, **__: set_up)
+    monkeypatch.setattr(faults, "allow", lambda *_, **__: made.step("allow"))
+    monkeypatch.setattr(findings, "conformance", made.conformance)
+    monkeypatch.setattr(from_job, "_allowed", lambda *_: ("", []))
+    monkeypatch.setattr(from_job, "DescribedJob", lambda *_, **__: None)
+    monkeypatch.setattr(from_job.jobs, "follow", made.job)
+    for module in (installing, run_folder):
+        monkeypatch.setattr(module, "RUNS", tmp_path / "runs")
+    made.api.start()
+    yield made
+    made.api.stop()
+    assert (tmp_path / "users-kubeconfig").read_text() == "current-context: production\n"
+    assert os.environ["KUBECONFIG"] == str(tmp_path / "users-kubeconfig")
+
+
+def test_a_chart_gets_one_report_with_its_rules_and_its_identity(world):
+    (manifest := world.folder / "first.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: db-cm}}")
+    copy = f'cp "$KUBECONFIG" {world.folder}/seen'
+    done = world.ask("--set=settings=db-cm", "--manifest", manifest, "--before-install", copy)
+    assert done.exit_code == 0, done.output
+    assert world.steps == ["create", "build", "apply", "install", "allow", "run", "delete"]
+    assert yaml.safe_load((world.folder / "seen").read_text())["current-context"].startswith("kind-chart-")
+    assert world.api.objects["/api/v1/nodes/suite"]["spec"]["taints"][0]["effect"] == "NoSchedule"
+    facts = json.loads((world.folder / "runs/1/run.json").read_text())
+    assert (facts["chart"]["name"], facts["chart"]["version"], list(facts["images"])) == ("shop", "1.2.3", ["redis:7"])
+    assert "1 of 1 conformance tests passed" in done.output
+    assert done.output.splitlines()[-1] == f"report: {world.folder}/runs/1/index.html"
+    assert "cp " not in (world.folder / "runs/1/conformance.json").read_text()
+    assert not list((world.folder / "state").iterdir())
+
+
+def test_a_broken_rule_fails_the_run_before_it_can_become_the_gates_baseline(world):
+    world.rule = FAIL
+    done = world.ask("--gate", world.folder / "gate")
+    assert done.exit_code == 1, done.output
+    assert "there is none" in done.output
+    assert not (world.folder / "gate").exists()
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["--set=settings=db-cm"], "needs the ConfigMap db-cm"),
+        (["--set=cpu=4000"], "requests 4000 cores"),
+        (["--set=monitored=true"], "needs the operator of monitoring.coreos.com"),
+        (["--set=image=redis:latest", "--image=redis"], "always pulls"),
+        (["--image=absent.tar"], "neither a file nor"),
+        (["--image", __file__], "holds no named image"),
+        (["--manifest=absent"], "no such file or folder"),
+        (["-f", "absent.yaml"], "absent.yaml"),
+        (["--platform=absent.yaml"], "absent.yaml"),
+        (["--namespace=chaosblink"], "is taken"),
+        (["--context=production"], "leave out --context"),
+        (["--target=local"], "leave out --target"),
+        (["--load=much"], "--load"),
+        (["redis-master-kil"], "redis-master-kill"),
+        (["vault-leader-kill"], "the chart has no vault"),
+    ],
+)
+def test_bad_input_is_refused_before_anything_is_created(world, words, said):
+    done = world.ask(*words)
+    assert (done.exit_code, world.steps) == (2, [])
+    assert said in " ".join(done.output.split())
+
+
+def test_what_a_command_may_supply_is_not_refused(world):
+    done = world.ask("--set=settings=db-cm,monitored=true", "--before-install=exit 7")
+    assert "--before-install ended with exit code 7" in done.output
+    assert (done.exit_code, world.steps) == (2, ["create", "build", "delete"])
+
+
+@pytest.mark.parametrize("step", ["create", "install", "run"])
+@pytest.mark.parametrize(("error", "code"), [(KeyboardInterrupt(), 130), (PlatformError("no"), 2)])
+def test_the_cluster_is_removed_however_the_command_ends(world, step, error, code):
+    world.fails_at[step] = error
+    assert (world.ask().exit_code, world.steps[-2:]) == (code, [step, "delete"])
+    logs = [file.read_text() for file in world.folder.glob("chart-logs/*/*.log")]
+    assert logs == ["started with [left out]\n"] * (step != "create")
+
+
+def test_a_pod_without_its_image_is_named_and_keep_leaves_the_cluster(world):
+    world.pods[:] = [waiting("db-0", "ErrImagePull", "pull access denied")]
+    done = world.ask("--keep")
+    assert (done.exit_code, world.steps[-1]) == (2, "install")
+    assert "shop/db-0: the image redis:7 cannot be pulled" in done.output
+    assert "chaosblink down --target kind --name chart-" in done.output
+
+
+def test_a_pod_that_was_made_before_vaults_injector_is_replaced(world):
+    early = running("app-0")
+    early["metadata"]["annotations"] = {"vault.hashicorp.com/agent-inject": "true"}
+    early["metadata"]["creationTimestamp"] = "2027-01-01T00:00:00Z"
+    world.pods += [running("vault-agent-injector-x"), early]
+    world.api.acts["DELETE", "/api/v1/namespaces/shop/pods/app-0"] = lambda _: (200, world.pods.pop())
+    assert world.ask().exit_code == 0
+    assert early not in world.pods
+    assert "were replaced" in (world.folder / "runs/1/index.html").read_text()
+
+
+def test_an_interrupted_script_leaves_no_process(tmp_path):
+    script = f"tail -f /dev/null & echo $! >{tmp_path}/pid; kill -USR1 {os.getpid()}; wait"
+    before = signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
+    try:
+        with pytest.raises(SystemExit):
+            run_to_end(["sh", "-c", script], os.environ)
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert not psutil.pid_exists(int((tmp_path / "pid").read_text()))
