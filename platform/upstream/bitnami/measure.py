@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack
 from datetime import datetime
 from functools import reduce
 from pathlib import Path
@@ -17,13 +14,20 @@ from typing import Any
 
 import click
 
-from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster.chart_names import kept
+from blinkchamber.own_chart import cluster, faults
+from blinkchamber.own_chart.images import Images
+from blinkchamber.own_chart.installing import installation
+from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
+from chaosblink import environment
+from chaosblink.cli.options import clear_errors_of, progress
+from chaosblink.instances import PlatformError
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.locations import ROOT, RUNS
-from chaosblink.platforms.kubernetes import names
+from chaosblink.locations import RUNS
+from chaosblink.platforms._charts.helm import Chart
+from chaosblink.report.earlier import Earlier
 from chaosblink.report.outcome import decide, key
+from chaosblink.runs.options import Options
 from chaosblink.text_files import FileError
 from chaosblink.yaml_files import read_yaml
 
@@ -37,10 +41,6 @@ EXPERIMENTS = [
 ]
 VALUES = {"owner": ["owner.yaml"], "safest": ["owner.yaml", "safest.yaml"]}
 CLUSTER = NAMESPACE = "bitnami"
-STARTS = 3
-"""Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
-READY_WITHIN_S = 600
-"""The time for a chart's pods to become ready, which includes pulling their images."""
 
 
 class Refusal(click.ClickException):
@@ -49,10 +49,10 @@ class Refusal(click.ClickException):
     exit_code = 2
 
 
-def call(*command: str | Path, **variables: str) -> str:
+def call(*command: str | Path) -> str:
     """Return a program's output, or refuse with its errors."""
     try:
-        done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True)
+        done = subprocess.run(command, capture_output=True, text=True)
     except OSError as error:
         raise Refusal(f"{command[0]} cannot be started: {error.strerror}; install it") from None
     if done.returncode:
@@ -101,64 +101,18 @@ def known_findings(choice: str) -> str:
     return json.dumps(read_yaml(HERE / "known.yaml")[choice], default=str)
 
 
-@dataclass(frozen=True)
-class Cluster:
-    """A kind cluster whose first node runs everything."""
-
-    name: str
-
-    @property
-    def context(self) -> str:
-        return f"kind-{self.name}"
-
-    def kubectl(self, *words: str) -> str:
-        return call("kubectl", "--context", self.context, "--namespace", NAMESPACE, *words)
-
-    def add_suite(self) -> str:
-        """Give the node the suite's image and label, and return the image's name."""
-        call(ROOT / "platform/images/build.sh", "--name", self.name, "suite")
-        self.kubectl("label", "--overwrite", "node", f"{self.name}-control-plane", f"{names.SUITE_NODE}=true")
-        return dict(line.split("=") for line in (kept() / "images.env").read_text().split())["suite"]
-
-    @contextmanager
-    def installed(self, chart: Path, values: dict[str, Any]) -> Iterator[None]:
-        """Install a chart into a new namespace, which is deleted afterwards. One that exists is refused."""
-        self.kubectl("create", "namespace", NAMESPACE)
+def run(kind: cluster.Kind, plan: Plan, store: str, experiment: str, known: str, say: Progress) -> list[Path]:
+    """Run one round on a new installation, and return its folder; none if the suite could not start."""
+    file = HERE / f"{store}.yaml"
+    options = Options((experiment,), rounds=1, slow_machine=True, known=known).settled()
+    with installation(kind, plan, say) as made:
+        made.install()
+        faults.allow(kind, file)
         try:
-            helm.Helm(self.context, NAMESPACE, chart.name).install(chart, values, READY_WITHIN_S)
-            yield
-        except helm.HelmError as error:
-            raise Refusal(f"{chart.name} was not installed: {error}\n{self.kubectl('get', 'pods')}") from None
-        finally:
-            self.kubectl("delete", "namespace", NAMESPACE)
-
-
-@contextmanager
-def kind_cluster(existing: str | None) -> Iterator[Cluster]:
-    """Use the existing cluster, or create one and delete it afterwards."""
-    if existing:
-        yield Cluster(existing)
-        return
-    call(ROOT / "scripts/create-kind-cluster.sh", "--name", CLUSTER, "--one-node")
-    try:
-        yield Cluster(CLUSTER)
-    finally:
-        call(ROOT / "scripts/delete-kind-cluster.sh", "--name", CLUSTER)
-
-
-def run(cluster: Cluster, image: str, store: str, experiment: str, known: str) -> list[Path]:
-    """Run one round, and return its folder; none if the suite could not start."""
-    where = ("--context", cluster.context, "--platform", str(HERE / f"{store}.yaml"))
-    call("chaosblink", "allow", *where, "--image", image, "--yes")
-    before = set(RUNS.glob("*/verdicts.json"))
-    for _ in range(STARTS):
-        done = subprocess.run(
-            ["chaosblink", "run", *where, "--rounds", "1", "--slow-machine", "--known", known, experiment]
-        )
-        folders = [file.parent for file in set(RUNS.glob("*/verdicts.json")) - before]
-        if folders or done.returncode != Refusal.exit_code:
-            break
-    return folders
+            return faults.run(kind, file, options, say, Earlier())[1]
+        except PlatformError as error:
+            click.echo(error, err=True)
+            return []
 
 
 def surprises(folder: Path) -> list[str]:
@@ -196,6 +150,7 @@ def report(name: str, experiments: list[str], folders: list[Path]) -> list[str]:
     help="Further values, such as other images, in the form of owner.yaml (repeatable; the last wins).",
 )
 @click.option("--cluster", "existing", metavar="NAME", help="Use this kind cluster instead of creating one.")
+@clear_errors_of("bitnami", "cleaned up")
 def main(
     choice: str, experiments: tuple[str, ...], charts: Path | None, overrides: tuple[Path, ...], existing: str | None
 ) -> None:
@@ -205,27 +160,27 @@ def main(
     data, 2 when no measurement was possible.
     """
     values, known = chosen_values(choice, overrides), known_findings(choice)
-    os.environ["PATH"] += f"{os.pathsep}{kept() / 'bin'}"  # kubectl, if the cluster was built without a registry
-    lines = []
-    with tempfile.TemporaryDirectory() as scratch:
-        source = charts or download(Path(scratch, "source"))
-        copies = {store: with_dependency(source, name, Path(scratch)) for store, name in CHARTS.items()}
-        with kind_cluster(existing) as cluster:
-            image = cluster.add_suite()
-            for store, chart in copies.items():
-                wanted = [
-                    each for each in EXPERIMENTS if each.startswith(store) and each in (experiments or EXPERIMENTS)
-                ]
-                folders = []
-                for experiment in wanted:
-                    click.echo(f"Installing {chart.name} for {experiment}")
-                    with cluster.installed(chart, values[chart.name]):
-                        folders += run(cluster, image, store, experiment, known)
-                lines += report(f"bitnami-{choice}-{store}", wanted, folders)
+    lines, say = [], progress()
+    with ExitStack() as stack:
+        scratch = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        source, plans = charts or download(scratch / "source"), {}
+        for store, name in CHARTS.items():
+            (file := scratch / f"{name}.json").write_text(json.dumps(values[name], default=str))
+            chart = Chart(str(with_dependency(source, name, scratch)), (str(file),), release=name, namespace=NAMESPACE)
+            plans[store] = stack.enter_context(planned(Request(chart), {}, lambda _: None))
+        images = Images({"suite": "suite"})
+        kind = stack.enter_context(
+            cluster.existing(existing, images) if existing else cluster.created(CLUSTER, 1, images, False, say)
+        )
+        for store, plan in plans.items():
+            wanted = [each for each in EXPERIMENTS if each.startswith(store) and each in (experiments or EXPERIMENTS)]
+            folders = [folder for each in wanted for folder in run(kind, plan, store, each, known, say)]
+            lines += report(f"bitnami-{choice}-{store}", wanted, folders)
     click.echo("\n".join(lines) or "No new finding, and no data is missing.")
     if lines:
         raise SystemExit(1)
 
 
 if __name__ == "__main__":
+    environment.isolate()
     main()
