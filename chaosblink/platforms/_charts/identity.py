@@ -103,7 +103,7 @@ def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterab
 
 def _tested(identity: ChartIdentity, servers: str) -> str:
     chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
-    return f"{chart} Identity server: a stand-in, not ZITADEL." if "stand-in" in servers else chart
+    return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 
 
 def _digest_of(chart: ChartFiles) -> str:
