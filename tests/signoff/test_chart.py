@@ -83,7 +83,7 @@ def test_the_report_and_the_signature_name_the_chart_but_no_value(run):
 
 def test_only_a_run_with_the_image_of_a_stand_in_says_so(run, tmp_path):
     other = signed(tmp_path, [pod("blinkchamber.test/zitadel-stand-in:local", DIGEST)])
-    assert ["a stand-in, not ZITADEL" in read(one / "index.html").text for one in (run, other)] == [False, True]
+    assert ["identity server is a stand-in" in read(one / "index.html").text for one in (run, other)] == [False, True]
 
 
 @pytest.mark.parametrize(
