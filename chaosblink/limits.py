@@ -6,6 +6,8 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
+
 
 def allowed_cores(root: Path = Path("/")) -> float:
     """Return the cores that this process may use; `root` is where /proc and /sys lie."""
@@ -15,6 +17,19 @@ def allowed_cores(root: Path = Path("/")) -> float:
         if len(quota) == 2 and quota[0] > 0:
             cores = min(cores, quota[0] / quota[1])
     return round(cores, 2)
+
+
+def _real_cores(root: Path = Path("/")) -> int:
+    """Return the number of cores on which this process may run. Two threads of one core count once."""
+    if not hasattr(os, "sched_getaffinity"):  # macOS
+        return psutil.cpu_count(logical=False) or 1
+    cores = set()
+    for thread in os.sched_getaffinity(0):
+        try:
+            cores.add((root / f"sys/devices/system/cpu/cpu{thread}/topology/thread_siblings_list").read_text().strip())
+        except OSError:
+            cores.add(str(thread))
+    return len(cores)
 
 
 def control_groups(controller: str, root: Path) -> Iterator[Path]:

@@ -13,6 +13,7 @@ from math import ceil
 
 import click
 
+from chaosblink import limits
 from chaosblink.instances import PlatformError
 from chaosblink.runs import experiment
 from chaosblink.runs.experiment import DEFAULT, Experiment
@@ -149,7 +150,7 @@ class Experiments(Part):
         return own + [each for each in _every() if each.name in lacking]
 
     def _is_too_heavy(self, each: Experiment) -> bool:
-        return self.on_kind and each.kind_cores > (os.cpu_count() or 1)
+        return self.on_kind and each.kind_cores > limits._real_cores()
 
 
 @cache

@@ -173,3 +173,22 @@ def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     assert done.exit_code == 0, done.output
     assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
     assert (f"removing {', '.join(removed)}" in done.output) == bool(removed)
+
+
+@pytest.mark.parametrize(
+    ("siblings", "cores"), [(["0,2", "1,3", "0,2", "1,3"], 2), (["0-1", "0-1", "2", "3"], 3), ([], 4)]
+)
+def test_two_threads_of_one_core_count_once(tmp_path, monkeypatch, siblings, cores):
+    monkeypatch.setattr("os.sched_getaffinity", lambda _: {0, 1, 2, 3})
+    for thread, listed in enumerate(siblings):
+        (folder := tmp_path / f"sys/devices/system/cpu/cpu{thread}/topology").mkdir(parents=True)
+        (folder / "thread_siblings_list").write_text(f"{listed}\n")
+    assert capacity.here(tmp_path).cores == cores
+
+
+def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Darwin")
+    monkeypatch.delattr("os.sched_getaffinity")
+    monkeypatch.setattr("psutil.cpu_count", lambda **_: 10)
+    monkeypatch.setattr("subprocess.check_output", lambda *_, **__: b"4 8589934592\n")
+    assert capacity.here() == capacity.Machine(4, 8)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
@@ -210,7 +209,7 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     ],
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
-    monkeypatch.setattr(os, "cpu_count", lambda: cores)
+    monkeypatch.setattr("chaosblink.limits._real_cores", lambda: cores)
     monkeypatch.setattr(
         session._target,
         "too_small",

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import math
 import os
+import platform
 import resource
+import subprocess
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
 
-from chaosblink.limits import allowed_cores, control_groups, numbers_in
+from chaosblink.environment import for_tools
+from chaosblink.limits import _real_cores, allowed_cores, control_groups, numbers_in
 
 GIB = 2**30
 
@@ -21,6 +25,7 @@ class Machine:
     """What this process may use: in a container its limits, which /proc/meminfo and the number of cores do not show."""
 
     cores: float
+    """Real cores. The sizes below were measured on those, and a core's second thread adds only a fraction."""
     memory_gib: float
     free_gib: float = math.inf
     """Memory that is not in use now."""
@@ -117,6 +122,8 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
 
 def here(root: Path = Path("/")) -> Machine:
     """Return what this process may use now; `root` is where /proc and /sys lie."""
+    if platform.system() != "Linux":
+        return _engines_machine()
     memory = psutil.virtual_memory()
     total, free, processes = float(memory.total), float(memory.available), math.inf
     if os.geteuid() and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
@@ -132,7 +139,18 @@ def here(root: Path = Path("/")) -> Machine:
     for group in control_groups("pids", root):
         for most in numbers_in(group / "pids.max"):
             processes = min(processes, most - sum(numbers_in(group / "pids.current")))
-    return Machine(allowed_cores(root), total / GIB, max(free, 0) / GIB, processes)
+    return Machine(min(allowed_cores(root), _real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
+
+
+def _engines_machine() -> Machine:
+    """Return the virtual machine in which Docker or Podman runs kind's nodes; this machine if neither answers."""
+    for engine, fields in (("docker", "{{.NCPU}} {{.MemTotal}}"), ("podman", "{{.Host.CPUs}} {{.Host.MemTotal}}")):
+        with suppress(OSError, ValueError, subprocess.SubprocessError):
+            command = [engine, "info", "--format", fields]
+            said = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
+            threads, memory = map(int, said.split())
+            return Machine(min(threads, _real_cores()), memory / GIB)
+    return Machine(_real_cores(), psutil.virtual_memory().total / GIB)
 
 
 def _statistic(file: Path, name: str) -> float:

@@ -15,7 +15,7 @@ from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.chart_names import FROM_HOST
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
 from blinkchamber.cluster.release_suite import command_options, guard
-from chaosblink import text_files
+from chaosblink import limits, text_files
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -90,7 +90,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return capacity.why_absent(component, where, self.settings)
 
     def too_small(self, cores: int) -> str:
-        fits = (os.cpu_count() or 1) >= cores or not chart_names.selects_kind(self.options)
+        fits = limits._real_cores() >= cores or not chart_names.selects_kind(self.options)
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property
