@@ -2,6 +2,8 @@
 PYTHON ?= python3
 VENV   ?= .venv
 TOX    := $(VENV)/bin/tox
+# Until tox is installed, the installer also checks Python's version, before it installs anything.
+INSTALL := scripts/install-packages.sh $(if $(wildcard $(TOX)),,'--python=$(PYTHON)')
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
 KIND_OPTIONS := --slow-machine
@@ -41,7 +43,7 @@ test-long: browser helm $(TOX) ## The long tests that `make test` leaves out, ex
 	$(TOX) run -q -e tests-long
 
 test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root, micromamba, docker-compose and dockerd
-	scripts/install-packages.sh busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
+	$(INSTALL) busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
 	$(TOX) run -q -e tests-hosts
 
 kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart
@@ -69,25 +71,25 @@ track-record: packages $(TOX) ## Reproduce known misbehaviour of real servers, a
 	$(TOX) run -q -e track-record -- $(OPTIONS)
 
 packages: ## Install what Debian provides (root or sudo); removes nothing, leaves no service enabled or running
-	scripts/install-packages.sh
+	$(INSTALL)
 
 packages-kind: ## What `packages` installs, and what a kind cluster needs
-	scripts/install-packages.sh --kind
+	$(INSTALL) --kind
 
 packages-kind-only: ## Only what a kind cluster needs: with Docker, nothing
-	scripts/install-packages.sh --kind-only
+	$(INSTALL) --kind-only
 
 packages-hosts: ## What `packages` installs, and the SSH server, sudo and iptables that `test-hosts` needs
-	scripts/install-packages.sh iptables openssh-client openssh-server sudo
+	$(INSTALL) iptables openssh-client openssh-server sudo
 
 packages-remove: ## Remove the packages that were installed here and that nothing else needs
 	scripts/install-packages.sh --remove
 
 browser: ## What `packages` installs, and the browser, ssh-keygen and PgBouncer that the tests need
-	scripts/install-packages.sh chromium openssh-client pgbouncer
+	$(INSTALL) chromium openssh-client pgbouncer
 
-helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the chart's tests; needs micromamba or Go
-	@helm version --short 2>/dev/null | grep -q '^v[4-9]' || platform/kind/helm.sh || echo "the chart's tests will be skipped" >&2
+helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the chart's tests
+	@platform/kind/tools.sh helm || echo "the chart's tests will be skipped" >&2
 
 lock: $(TOX) ## Write constraints.txt after a dependency has changed; OPTIONS=--upgrade takes the newest versions
 	scripts/uv.sh pip compile --universal --python-version 3.11 --no-annotate --refresh-package chaosblink --custom-compile-command 'make lock' \

@@ -15,6 +15,11 @@ from chaosblink.ownership import give_back_at_exit
 from chaosblink.pip_settings import pip_settings
 from chaosblink.terminal import ENCODING
 
+OLDEST_PYTHON = (3, 11)
+if sys.version_info < OLDEST_PYTHON:
+    print("this needs a tox that runs on Python 3.11 or later, as in `make PYTHON=python3.12 chaos`", file=sys.stderr)
+    sys.exit(2)
+
 
 def uv_settings(pip: dict[str, str]) -> dict[str, str]:
     """Return uv's environment variables that mean the same."""

@@ -14,9 +14,12 @@ refuse() {
 }
 
 choose_engine() {
+  local said=''
   for engine in ${ENGINE:-docker podman}; do
-    if "$engine" info >/dev/null 2>&1; then return; fi
+    if said+=$("$engine" info 2>&1); then return; fi
   done
+  [[ $said != *"permission denied"*[Dd]ocker* ]] ||
+    refuse "Docker denies this user: join its group with \`sudo usermod -aG docker \$USER\`, and log in again"
   refuse "no container engine answers (tried: ${ENGINE:-docker, podman}): install or start one, or use sudo"
 }
 
@@ -30,7 +33,9 @@ build() (
   cp constraints.txt "$context"
   cp scripts/chaos.Containerfile "$context/Dockerfile"
   echo "building the image $IMAGE, which takes minutes the first time"
-  "$engine" build --quiet --tag $IMAGE --build-arg "BASE=${BASE_IMAGE:-debian:12}" "$context" >/dev/null ||
+  # Through a pipe, because Docker from snap has a /tmp of its own.
+  COPYFILE_DISABLE=1 tar --no-xattrs -cf - -C "$context" . |
+    "$engine" build --quiet --tag $IMAGE --build-arg "BASE=${BASE_IMAGE:-debian:12}" - >/dev/null ||
     refuse "the image could not be built; behind a mirror or a proxy, name a Debian image that knows it: BASE_IMAGE=NAME"
 )
 

@@ -5,6 +5,7 @@
 #   install-packages.sh --kind-only [--dry-run]              only those for a kind cluster: with Docker, none
 #   install-packages.sh --remove [--dry-run]                 only packages that this script added and nothing else needs
 #
+# With --python=PROGRAM, that Python must be new enough for tox. Every obstacle is named before anything is installed.
 # It never removes or downgrades other packages, starts or enables services, or lets PostgreSQL create a cluster.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -15,25 +16,74 @@ refuse() {
   exit 2
 }
 
-# Return whether Docker has, or can pull, the stock node image; a kind cluster then needs no package.
+OBSTACLES=
+obstacle() { OBSTACLES+=$*$'\n'; }
+
+# Return whether the engine has, or can pull, the stock node image; a kind cluster then needs no package.
 has_stock_image() {
-  local image
-  # shellcheck source=platform/kind/versions.env
-  image=$(source "$here/../platform/kind/versions.env" && echo "${CHAOSBLINK_NODE_IMAGE:-$STOCK_NODE_IMAGE}")
-  {
-    timeout 10 docker info && { docker image inspect "$image" || timeout 30 docker manifest inspect "$image"; }
+  [[ -n $CONTAINERS ]] && {
+    "$CONTAINERS" image inspect "$STOCK_NODE_IMAGE" || within 30 "$CONTAINERS" manifest inspect "$STOCK_NODE_IMAGE"
   } >/dev/null 2>&1
+}
+
+# Return whether a kind cluster will be made from pulled images, and note its obstacles. `make kind` may have set CHART.
+cluster_is_stock() {
+  local size=platform
+  [[ -z ${CHART:-} ]] || size=chart
+  checkout_obstacles "$here/.."
+  if can_do_without_registry && ! has_stock_image; then
+    registry_free_obstacles
+    return 1
+  fi
+  stock_obstacles $size
+}
+
+is_new_python() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
+
+python_obstacle() {
+  local other cure="install one, and name it as in \`make PYTHON=python3.12\`"
+  ! is_new_python "$1" || return 0
+  for other in python3.{14,13,12,11}; do ! is_new_python "$other" || cure="add PYTHON=$other to the command"; done
+  obstacle "this needs Python 3.11 or later, and $1 is $("$1" --version 2>/dev/null || echo missing): $cure"
+}
+
+# The start scripts use settings of Redis 7. Ubuntu 22.04 has Redis 6.
+redis_obstacle() {
+  local said
+  said=$(redis-server --version 2>/dev/null || LC_ALL=C apt-cache policy redis-server 2>/dev/null) || return 0
+  [[ $said =~ (\ v=|Candidate:\ [0-9]+:)([0-6]\.[0-9.]+) ]] || return 0
+  obstacle "the local platform needs Redis 7 or later, and this system has ${BASH_REMATCH[2]}:" \
+    "add Redis's own repository (redis.io/docs/install) and upgrade it; $elsewhere"
 }
 
 # These checks come first, because the bash of macOS cannot run the rest.
 elsewhere="with Docker or Podman, \`make chaos-container\` runs the local platform in a privileged Debian container"
-if [[ " $* " == *" --kind-only "* ]]; then
-  [[ $(uname) == Linux ]] || refuse "a run on a kind cluster needs Linux; $elsewhere"
-  ! has_stock_image || exit 0
-  command -v apt-get >/dev/null ||
-    refuse "without apt-get, a kind cluster needs a Docker that this user may use and that can pull images: try docker info"
+needs_apt=yes
+if [[ " $* " == *" --kind"* ]]; then
+  # shellcheck source=platform/kind/versions.env
+  source "$here/../platform/kind/versions.env"
+  # shellcheck source=platform/kind/machine.sh
+  source "$here/../platform/kind/machine.sh"
+  find_engine || true
 fi
-command -v apt-get >/dev/null || refuse "there is no apt-get here, and the packages are Debian's; $elsewhere"
+if [[ " $* " == *" --kind-only "* ]]; then
+  if cluster_is_stock; then needs_apt=; fi
+elif ! command -v apt-get >/dev/null; then
+  obstacle "there is no apt-get here, and the packages are Debian's; $elsewhere"
+elif [[ " $* " != *" --remove "* ]]; then
+  redis_obstacle
+  if [[ " $* " == *" --kind "* && -z $CONTAINERS ]] && docker_is_denied; then engine_obstacle; fi
+fi
+for argument in "$@"; do
+  [[ $argument == --python=* ]] || continue
+  # If there is no python3 at all, it comes with the packages.
+  if [[ $argument$needs_apt != --python=python3yes ]] || command -v python3 >/dev/null; then
+    python_obstacle "${argument#*=}"
+  fi
+done
+[[ -z $OBSTACLES ]] || refuse "${OBSTACLES%?}"
+[[ -n $needs_apt ]] || exit 0
+
 # Let needrestart only list the machine's services instead of restarting them.
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
 umask 022
@@ -56,7 +106,9 @@ become_root() {
   if [[ $(id -u) != 0 ]]; then
     command -v sudo >/dev/null || refuse "run this as root: $0 $*"
     echo "only root can change packages"
-    exec sudo -- "$BASH" "$0" "$@"
+    local argument passed=()
+    for argument in "$@"; do [[ $argument == --python=* ]] || passed+=("$argument"); done # sudo has its own PATH
+    exec sudo -- "$BASH" "$0" "${passed[@]}"
   fi
   rm -f "$OLD_SETTING"
   mkdir -p "$STATE"
@@ -215,6 +267,7 @@ dry_run='' kind_only='' action=install
 for argument in "$@"; do
   case $argument in
   --dry-run) dry_run=yes ;;
+  --python=*) ;;
   --remove) action=remove ;;
   --kind) has_stock_image || mapfile -t -O "${#wanted[@]}" wanted <"$here/../platform/kind/packages.txt" ;;
   --kind-only)

@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
+import io
 import os
 import subprocess
 import sys
+import urllib.request
+import zipfile
 from importlib.util import find_spec
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 TOX = ("tox>=4.28,<5", "tox-uv>=1.20,<2")
 OLDEST_PYTHON = (3, 11)
+PIP = (
+    "https://files.pythonhosted.org/packages/44/3c/d717024885424591d5376220b5e836c2d5293ce2011523c9de23ff7bf068/"
+    "pip-25.3-py3-none-any.whl"
+)
+PIP_SHA256 = "9655943313a94722b7774661c21049070f6bbb0a1516bf02f7c8d5d9201514cd"
 
 
 def runs_programs(folder: Path) -> bool:
@@ -27,12 +36,24 @@ def runs_programs(folder: Path) -> bool:
         trial.unlink(missing_ok=True)
 
 
+def add_pip(python: Path) -> None:
+    """Unpack pip into an environment. Debian's and Ubuntu's Python lack it unless root installs python3-venv."""
+    cure = "check the network and https_proxy, or as root: apt-get install python3-venv"
+    try:
+        with urllib.request.urlopen(PIP, timeout=30) as answer:
+            wheel = answer.read()
+    except OSError as error:
+        refuse(f"this Python has no pip, and it cannot be downloaded ({error}): {cure}")
+    if hashlib.sha256(wheel).hexdigest() != PIP_SHA256:
+        refuse(f"this Python has no pip, and its download has the wrong checksum: {cure}")
+    ask = [str(python), "-E", "-c", "import sysconfig; print(sysconfig.get_path('purelib'))"]
+    zipfile.ZipFile(io.BytesIO(wheel)).extractall(subprocess.check_output(ask, text=True).strip())
+
+
 def main(folder: Path) -> None:
     """Create the environment; print one line and exit with code 2 if that is impossible."""
     if sys.version_info < OLDEST_PYTHON:
         refuse("this needs Python 3.11 or later: name one with `make PYTHON=python3.11`, or use `make chaos-container`")
-    if not find_spec("ensurepip"):
-        refuse("this Python cannot create a virtual environment: as root, apt-get install python3-venv")
     sys.path.insert(0, str(ROOT))
     from chaosblink.pip_settings import for_pip
 
@@ -45,7 +66,10 @@ def main(folder: Path) -> None:
         except OSError as error:
             refuse(f"nothing can be installed in {place}: {error.strerror}; move the checkout elsewhere")
     python = folder / "bin" / "python"
-    made = subprocess.run([sys.executable, "-E", "-m", "venv", folder], check=False)
+    without_pip = [] if find_spec("ensurepip") else ["--without-pip"]
+    made = subprocess.run([sys.executable, "-E", "-m", "venv", *without_pip, folder], check=False)
+    if made.returncode == 0 and without_pip:
+        add_pip(python)
     if made.returncode == 0:
         lock = ROOT / os.environ.get("CHAOSBLINK_CONSTRAINTS", "constraints.txt")
         install = [str(python), "-m", "pip", "install", "-q", "--constraint", str(lock), *TOX]

@@ -34,10 +34,16 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: .ci/free-disk.sh
-      - run: sudo --preserve-env=CI .ci/run cluster
+      - uses: actions/cache@v5
+        with:
+          path: ${{ runner.temp }}/images.tar
+          key: images-${{ hashFiles('platform/images/**', 'platform/kind/versions.env', 'constraints.txt') }}
+      - run: sudo --preserve-env=CI CHAOSBLINK_IMAGE_ARCHIVE="$RUNNER_TEMP/images.tar" .ci/run cluster
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: reports-of-the-cluster
-          path: reports/runs/
+          path: |
+            reports/runs/
+            reports/errors/
           retention-days: 14

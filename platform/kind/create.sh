@@ -3,19 +3,21 @@
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
 
-STOCK_NODE_IMAGE=${CHAOSBLINK_NODE_IMAGE:-$STOCK_NODE_IMAGE}
-NAME=blinkchamber MODE=auto BUILD_ONLY='' NODES_ONLY=''
+NAME=blinkchamber MODE=auto BUILD_ONLY='' NODES_ONLY='' SIZE=platform IMAGES=()
 NODES=(control-plane worker worker2 worker3)
 PROGRAMS=(kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl kubeadm etcd coredns
   local-path-provisioner metrics-server pause network-policies)
 
 usage() {
-  echo "usage: create-kind-cluster.sh [--name NAME] [--stock | --registry-free | --build-only] [--nodes-only] [--one-node] [--delete]"
+  echo "usage: create-kind-cluster.sh [--name NAME] [--stock | --registry-free | --build-only] [--nodes-only]"
+  echo "                              [--one-node | --nodes N] [--image NAME]... [--delete]"
   echo "  --stock          use kind's stock node image (needs Docker or podman, and an image registry)"
   echo "  --registry-free  build everything from Debian packages and Go modules (needs root)"
   echo "  --build-only     build and cache what --registry-free needs, but create no cluster"
   echo "  --nodes-only     return when the nodes are ready, without waiting for the cluster's own pods"
   echo "  --one-node       create only the control plane, which is too small for the platform's own chart"
+  echo "  --nodes N        create 4 to 9 nodes instead of 4"
+  echo "  --image NAME     prepare only this image, as build.sh names it, because the cluster is for another chart"
   echo "  --delete         remove the cluster instead"
 }
 
@@ -27,83 +29,93 @@ while (($#)); do
   --build-only) MODE=registry-free BUILD_ONLY=yes ;;
   --nodes-only) NODES_ONLY=yes ;;
   --one-node) NODES=(control-plane) ;;
+  --nodes)
+    [[ ${2:-} == [4-9] ]] || refuse "--nodes needs a number from 4 to 9"
+    NODES=(control-plane worker)
+    while ((${#NODES[@]} < $2)); do NODES+=("worker${#NODES[@]}"); done
+    shift
+    ;;
+  --image) IMAGES+=("${2:?--image needs a name}") && SIZE=chart && shift ;;
   --help) usage && exit ;;
   *) usage >&2 && exit 2 ;;
   esac
   shift
 done
 [[ $NAME =~ ^[a-z][a-z0-9-]{0,30}$ ]] || refuse "a cluster's name is lower-case letters, digits and dashes: $NAME"
+((${#NODES[@]} > 1)) || SIZE=one-node
 
-# Return whether a Docker daemon is available that has, or can pull, the stock node image.
-stock_possible() {
-  timeout 10 docker info >/dev/null 2>&1 || return 1
-  docker image inspect "$STOCK_NODE_IMAGE" >/dev/null 2>&1 ||
-    timeout 600 docker pull --quiet "$STOCK_NODE_IMAGE" >/dev/null 2>&1
+has_node_image() { "$CONTAINERS" image inspect "$STOCK_NODE_IMAGE" >/dev/null 2>&1; }
+
+pull_node_image() {
+  within 900 "$CONTAINERS" pull "$STOCK_NODE_IMAGE" && return
+  echo "check the network and the proxy of $CONTAINERS, or name a mirror's image in CHAOSBLINK_NODE_IMAGE"
+  return 1
 }
 
-# Return whether Go is 1.24 or later, or downloads such a version when a module asks for it, as 1.21 and later may.
-go_suffices() {
-  local version minor
-  version=$(go env GOVERSION 2>/dev/null) && [[ $version =~ go1\.([0-9]+) ]] || return 1
-  minor=${BASH_REMATCH[1]}
-  ((minor >= 24)) || { ((minor >= 21)) && [[ $(go env GOTOOLCHAIN) == *auto ]]; }
-}
-
-# Name everything that is missing at once, before the first slow step.
-check_needs() {
-  local missing=() program
-  go_suffices || missing+=("Go 1.24 or later (go.dev/doc/install)")
-  [[ ! -e $KIND_DIR/../../.git ]] || command -v git >/dev/null || missing+=(git)
-  if [[ $MODE == stock ]]; then
-    command -v kubectl >/dev/null || missing+=("kubectl (kubernetes.io/docs/tasks/tools)")
-  else
-    ((UID == 0)) || missing+=("root, or a Docker that this user may use and that can pull kind's node image")
-    for program in podman runc mmdebstrap /usr/lib/podman/{netavark,aardvark-dns} curl jq nft ip docker-registry; do
-      command -v "$program" >/dev/null || missing+=("${program##*/} (make packages-kind)")
-    done
+# Choose the stock image, unless it cannot be had and this machine can do without.
+choose_mode() {
+  CONTAINERS='' DOCKER_SAID=''
+  [[ $MODE != stock ]] || find_engine any || true
+  [[ $MODE == auto ]] || return 0
+  MODE=stock
+  if ! find_engine; then
+    ! can_do_without_registry || MODE=registry-free
+  elif can_do_without_registry && ! has_node_image && ! pull_node_image >/dev/null 2>&1; then
+    MODE=registry-free
   fi
-  ((${#missing[@]} == 0)) && return
-  printf -v program '%s; ' "${missing[@]}"
-  refuse "a kind cluster needs: ${program}nothing was built. Note that sudo has its own PATH."
 }
 
-# Docker's nodes share the host's inotify limits, and kind's known issues recommend these for several nodes.
-# delete.sh restores them. Too few instances are fatal, whereas the usual number of watches grows with the memory.
+# Name every obstacle at once, before the first slow step.
+check_needs() {
+  local absent='' program
+  checkout_obstacles "$KIND_DIR/../.."
+  if [[ $MODE == stock ]]; then
+    stock_obstacles "$SIZE"
+  else
+    registry_free_obstacles
+    for program in podman runc mmdebstrap /usr/lib/podman/{netavark,aardvark-dns} curl jq nft ip docker-registry; do
+      has "$program" || absent+=" ${program##*/}"
+    done
+    [[ -z $absent ]] || obstacle "not installed:$absent; run \`make packages-kind\`"
+  fi
+  [[ -z $OBSTACLES ]] || refuse "${OBSTACLES%?}"
+}
+
+# delete.sh restores the limits. Too few instances are fatal, whereas the usual number of watches grows with the memory.
 raise_low_limits() {
-  local wanted now low=() PATH=$PATH:/usr/sbin:/sbin
-  for wanted in fs.inotify.max_user_{instances=512,watches=524288}; do
-    now=$(sysctl -n "${wanted%=*}" 2>/dev/null) || continue
+  local wanted now low=''
+  [[ $(engine_place) != apart ]] || return 0
+  for wanted in "$INOTIFY_INSTANCES" fs.inotify.max_user_watches=524288; do
+    now=$(kernel_setting "${wanted%=*}") || continue
     ((now < ${wanted#*=})) || continue
-    sysctl -qw "$wanted" 2>/dev/null || true # some versions exit with 0 although they were refused
-    if [[ $(sysctl -n "${wanted%=*}") == "$now" ]]; then
-      low+=("$wanted")
-    else
+    if set_kernel "$wanted"; then
       echo "${wanted%=*}=$now" >>"$CACHE/inotify.conf"
       say "set $wanted until the cluster is deleted"
+    else
+      low+=" $wanted"
     fi
   done
-  [[ ${low[*]} != *instances* || ${#NODES[@]} == 1 ]] ||
-    refuse "kind's nodes would fail with 'too many open files'; first run: sudo sysctl ${low[*]}"
-  ((${#low[@]} == 0)) || say "pods may fail with 'too many open files' unless you run: sudo sysctl ${low[*]}" >&2
+  [[ $low != *instances* || $SIZE == one-node ]] ||
+    refuse "kind's nodes would fail with 'too many open files'; first run: sudo sysctl$low"
+  [[ -z $low ]] || say "pods may fail with 'too many open files' unless you run: sudo sysctl$low" >&2
 }
 
-# Each of four nodes unpacks its own copy of every image, which takes an estimated 15 to 25 GB in all.
-check_disk() {
-  local folder free
-  ((${#NODES[@]} > 1)) || return 0
-  folder=$(docker info --format '{{.DockerRootDir}}' 2>/dev/null) &&
-    free=$(df --block-size=1000000000 --output=avail "$folder" 2>/dev/null | tail -n 1) || return 0 # it is in a VM
-  local text="the cluster's images take 15 to 25 GB in $folder, and $((free)) GB are free"
-  ((free >= 15)) || refuse "$text: make room there"
-  ((free >= 30)) || say "$text, so the disk may fill up" >&2
+warn_of_small_disk() {
+  local free folder
+  read -r free folder <<<"$(free_disk)"
+  [[ $SIZE != platform ]] || ((${free:-30} >= 30)) ||
+    say "the cluster's images take 15 to 25 GB in $folder, and $free GB are free, so the disk may fill up" >&2
 }
 
 # mount_of FROM TO: one of a node's mounts; FROM is below the cache.
-mount_of() { echo "{hostPath: '${CACHE//\'/\'\'}/$1', containerPath: $2}"; }
+mount_of() {
+  local quote="'"
+  echo "{hostPath: '${CACHE//$quote/$quote$quote}/$1', containerPath: $2}"
+}
 
 # Write the cluster definition. Every node mounts the settings in frugal/, and a registry-free one its store too.
 write_definition() {
-  local text node mounts unit
+  local text node mounts unit place
   cp -R "$KIND_DIR/frugal" "$CACHE" # a node must be able to restart after this folder has moved
   text=$(<"$KIND_DIR/cluster.yaml")
   ((${#NODES[@]} > 1)) || text=${text%%  - role: worker*}
@@ -113,15 +125,23 @@ write_definition() {
       mounts+=", $(mount_of "frugal/$unit.conf" "/etc/systemd/system/$unit.service.d/frugal.conf")"
     done
     [[ $MODE == stock ]] || mounts+=", $(mount_of "nodes/$NAME/$node" /var/lib/containerd)"
-    text=${text//"\${MOUNTS_$node}"/"[$mounts]"}
+    place="\${MOUNTS_$node}"
+    [[ $text == *"$place"* ]] || text+=$'\n  - role: worker\n    extraMounts: '$place
+    text="${text%%"$place"*}[$mounts]${text#*"$place"}"
   done
   printf '%s\n' "$text" >"$CACHE/$NAME.yaml"
 }
 
-kind_and_helm() {
-  once "build kind" "$KIND" env GOBIN="$CACHE/bin" CGO_ENABLED=0 go install -trimpath -ldflags "-s -w" \
-    "sigs.k8s.io/kind@v$KIND"
-  "$KIND_DIR/helm.sh"
+# create_cluster IMAGE: after a failure, kind would remove the nodes with their logs.
+create_cluster() {
+  kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --image "$1" --wait 120s --retain && return
+  local logs=$CACHE/logs/nodes
+  [[ ! -d reports && -z ${CI:-} ]] || logs=$PWD/reports/errors/nodes
+  rm -rf "$logs"
+  within 120 kind export logs --name "$NAME" "$logs" >/dev/null 2>&1 || true
+  kind delete cluster --name "$NAME"
+  echo "the nodes' logs are in $logs"
+  return 1
 }
 
 refuse_existing() {
@@ -148,14 +168,15 @@ weight_nodes() {
 }
 
 stock() {
-  check_disk
-  raise_low_limits
-  kind_and_helm
+  use_engine
+  warn_of_small_disk
+  "$KIND_DIR/tools.sh" kind kubectl helm
   refuse_existing
+  has_node_image || timed "pull the node image" pull_node_image
+  raise_low_limits
   write_definition
-  timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --wait 120s \
-    --image "$STOCK_NODE_IMAGE"
-  weight_nodes docker || say "this Docker cannot give the suite's node priority, so times may be less exact"
+  timed "create cluster $NAME" create_cluster "$STOCK_NODE_IMAGE"
+  weight_nodes "$CONTAINERS" || say "this engine cannot give the suite's node priority, so times may be less exact"
   # metrics-server is in the same registry as Kubernetes' own images
   local image
   image=$(kubectl --context "kind-$NAME" --namespace kube-system get pod "kube-apiserver-$NAME-control-plane" \
@@ -189,7 +210,7 @@ registry_free() {
   # shellcheck source=platform/kind/registry.sh
   source "$KIND_DIR/registry.sh"
   refuse_second
-  kind_and_helm
+  "$KIND_DIR/tools.sh" kind helm
   if [[ -n $BUILD_ONLY ]]; then
     parts
     say "built: everything for a cluster is in $CACHE"
@@ -197,12 +218,11 @@ registry_free() {
   fi
   refuse_existing
   parts
-  "$KIND_DIR/../images/build.sh" --build-only
+  "$KIND_DIR/../images/build.sh" --build-only --registry-free "${IMAGES[@]}"
   timed "node stores" "$KIND_DIR/node-stores.sh" "$NAME" "${NODES[@]}"
   network_up
   write_definition
-  timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --image "$NODE_IMAGE" \
-    --wait 120s
+  timed "create cluster $NAME" create_cluster "$NODE_IMAGE"
   registry_up
   timed "routes to pods" routes_up "$NAME"
   weight_nodes podman
@@ -241,7 +261,7 @@ favour_proxy() {
   kubectl --context "kind-$NAME" --namespace kube-system set resources daemonset kube-proxy --requests cpu=100m
 }
 
-if [[ $MODE == auto ]]; then if stock_possible; then MODE=stock; else MODE=registry-free; fi; fi
+choose_mode
 check_needs
 say "cluster $NAME, $MODE"
 "${MODE//-/_}"
@@ -250,5 +270,5 @@ timed "metrics-server" metrics_server
 timed "CPU for kube-proxy" favour_proxy
 timed "all nodes ready" nodes_ready
 [[ -n $NODES_ONLY ]] || timed "all pods ready" pods_ready
-# the same folder has Helm, and kubectl in the cluster's version
+# that folder has the programs that were fetched
 say "ready: export PATH=$CACHE/bin:\$PATH; kubectl --context kind-$NAME get nodes"

@@ -15,10 +15,13 @@ done
 # Restore the inotify limits that create.sh has raised, unless another cluster still needs them.
 restore_limits() {
   [[ -e $CACHE/inotify.conf && -z $(kind get clusters 2>/dev/null) ]] || return 0
-  if PATH=$PATH:/usr/sbin:/sbin sysctl -q -p "$CACHE/inotify.conf"; then rm "$CACHE/inotify.conf"; fi
+  local setting
+  while read -r setting; do set_kernel "$setting" </dev/null || return 0; done <"$CACHE/inotify.conf"
+  rm "$CACHE/inotify.conf"
 }
 
-command -v kind >/dev/null || { restore_limits && say "kind is not installed, so there is no cluster $NAME" && exit; }
+stock_engine "$NAME" || CONTAINERS=''
+has kind || { restore_limits && say "kind is not installed, so there is no cluster $NAME" && exit; }
 
 if [[ ! -d $CACHE/nodes/$NAME ]]; then # not a registry-free one
   timed "delete cluster $NAME" kind delete cluster --name "$NAME"

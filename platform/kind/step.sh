@@ -1,18 +1,15 @@
 # Progress lines with elapsed times, and steps that run again only if their inputs change.
 # shellcheck shell=bash
 # Sourced; sets errexit and the cache directory for the calling script.
+# Whatever runs with Docker must work with macOS's bash 3.2 and BSD's tools.
 set -o errexit -o nounset -o pipefail
-
-# macOS has bash 3 and BSD's tools.
-if ((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] < 404)) || ! { timeout --version && cp --version; } >/dev/null 2>&1; then
-  echo "this needs bash 4.4 or later and GNU coreutils first on the PATH (macOS: brew install bash coreutils)" >&2
-  exit 2
-fi
 
 KIND_DIR=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 CACHE=${CHAOSBLINK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/chaosblink/kind}
 # shellcheck source=platform/kind/versions.env
 source "$KIND_DIR/versions.env"
+# shellcheck source=platform/kind/machine.sh
+source "$KIND_DIR/machine.sh"
 export CACHE PATH="$CACHE/bin:$PATH"
 mkdir -p "$CACHE"/{bin,logs,steps}
 
@@ -31,6 +28,12 @@ need_programs() {
     refuse "not installed: ${missing[*]}; \`make packages-kind\` installs those of platform/kind/packages.txt"
 }
 
+# stock_engine CLUSTER: find the engine for a cluster from pulled images and make kind use it; fail if there is none.
+stock_engine() {
+  [[ ! -d $CACHE/nodes/$1 ]] || return 1 # a registry-free cluster has its nodes' stores in the cache
+  if [[ -e $CACHE/$1.yaml ]]; then find_engine any; else find_engine; fi && use_engine
+}
+
 # timed NAME COMMAND...: run a command with its output in a log and print the duration; on failure, print the log's end.
 timed() {
   local name=$1 begin=$SECONDS log status
@@ -44,6 +47,10 @@ timed() {
   set -o errexit
   if ((status)); then
     tail -n 20 "$log" >&2
+    # A CI job keeps the folder of its reports, but not the cache.
+    if [[ -d reports || -n ${CI:-} ]] && { mkdir -p reports/errors && cp "$log" reports/errors; } 2>/dev/null; then
+      log=$PWD/reports/errors/${log##*/}
+    fi
     say "$name: failed after $((SECONDS - begin)) s; the full output is in $log" >&2
     exit 1
   fi
@@ -68,11 +75,14 @@ once() {
   printf '%s\n' "$key" >"$mark"
 }
 
+# Print the checksum of standard input.
+sha256() { if has sha256sum; then sha256sum; else shasum -a 256; fi | cut -c1-64; }
+
 # Print the fingerprint of files and folders, for `once`.
 # They are read in the given order, so that checkouts in other places and with other locales can share a cache.
 fingerprint() {
   local path
   for path in "$@"; do
     find "$path" -type f -not -path '*/__pycache__/*' -print0 | LC_ALL=C sort -z
-  done | xargs -0 cat | sha256sum | cut -c1-16
+  done | xargs -0 cat | sha256 | cut -c1-16
 }

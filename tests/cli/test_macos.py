@@ -44,7 +44,9 @@ def test_a_local_run_names_the_container(call):
 
 def test_the_doctor_names_the_system(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    assert doctor.possible(doctor.examine())[doctor.LOCAL] == ["Linux"]
+    monkeypatch.setattr(doctor, "_said", lambda *_: "it answers")
+    missing = doctor.possible(doctor.examine())
+    assert (missing[doctor.LOCAL], missing[doctor.KIND]) == (["Linux"], [])
 
 
 def test_a_missing_system_call_is_foreseen_only_on_another_system(monkeypatch):

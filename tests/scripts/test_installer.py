@@ -54,6 +54,7 @@ def test_a_cluster_on_kind_needs_nothing_that_displaces_docker(machine: Machine)
 
 
 def test_a_cluster_alone_gets_no_package_of_the_local_platform(machine: Machine) -> None:
+    machine.program("bin/go", "#!/bin/sh\necho go1.24.0\n")
     assert machine.install("--kind-only").returncode == 0
     assert machine.packages() & {"podman", "haproxy", "ffmpeg", "postgresql-17-repmgr"} == {"podman"}
 

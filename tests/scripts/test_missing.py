@@ -17,7 +17,7 @@ OPTIONAL = {"prometheus", "prometheus-alertmanager", "qemu-utils", "nbdkit", "ff
 @pytest.fixture
 def program(tmp_path, monkeypatch):
     """Leave only a few tools on the PATH, and return a function that adds a shell script."""
-    for name in ("bash", "cp", "dirname", "grep", "make", "mkdir", "mktemp", "rm", "timeout"):
+    for name in ("bash", "cp", "cat", "dirname", "git", "grep", "id", "make", "mkdir", "mktemp", "rm", "tar"):
         (tmp_path / name).symlink_to(shutil.which(name))
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(preflight, "minimal", lambda: {"PATH": str(tmp_path)})
@@ -76,13 +76,20 @@ def test_with_docker_a_cluster_needs_neither_apt_nor_sudo(program):
     program("docker", "exit 0")
     assert make(*without_tox).returncode == 0
     program("uname", "echo Darwin")
-    assert "needs Linux" in make(*without_tox).stderr
+    assert make(*without_tox).returncode == 0
+
+
+def test_an_old_redis_is_an_obstacle(program):
+    program("redis-server", "echo Redis server v=6.0.16 sha=00000000:0")
+    assert "has 6.0.16" in preflight.obstacles("any", True)["Redis 7 or later"]
+    program("redis-server", "echo Valkey server v=10.0.1 sha=00000000:0")
+    assert not preflight.obstacles("any", True)["Redis 7 or later"]
 
 
 def test_the_container_uses_the_engine_that_answers_and_fails_with_its_run(program):
     program("docker", "exit 1")
     assert "no container engine answers" in make("chaos-container").stderr
-    program("podman", '[ "$1" != run ] || { echo "$ROUNDS rounds: $*"; exit 7; }')
+    program("podman", '[ "$1" != build ] || cat >/dev/null; [ "$1" != run ] || { echo "$ROUNDS rounds: $*"; exit 7; }')
     done = make("chaos-container", "ROUNDS=3")
     assert "3 rounds: run --rm --init --privileged --env ROUNDS" in done.stdout
     assert "Error 7" in done.stderr

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
+import re
 import shutil
 import subprocess
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -12,33 +15,62 @@ import yaml
 from chaosblink.locations import ROOT
 from tests.support import zitadel_release
 
-TOOLS = "bash cat cp cut dirname env find git grep ln mkdir rm sed sha256sum sort tail timeout touch xargs basename"
+TOOLS = (
+    "basename bash cat chmod cmp cp cut dirname env find git grep gzip id ln mkdir mktemp mv rm sed sha256sum sort "
+    "tail tar touch xargs"
+)
+"""Neither GNU's `timeout` and `install`, which macOS lacks, nor Go or apt."""
+DOCKER = """
+case "$1 $2" in
+"image inspect") case $3 in *kindest/*) ;; *) grep -qxF "$3" "${0%/*}/images" 2>/dev/null ;; esac ;;
+build*) cat >"${0%/*}/context.tar"; echo "$3" >>"${0%/*}/images" ;;
+save*) shift; printf '%s\\n' "$@" ;;
+load*) cat >"${0%/*}/images" ;;
+esac
+"""
+RELEASES = """
+for url; do :; done
+case $url in *.sha256*) cat "${0%/*}/checksum" ;; *) cp "${0%/*}/release" download ;; esac
+"""
 
 
 class Laptop:
-    """A PATH with the usual tools, and stand-ins for Docker, kind, Go, kubectl and sysctl."""
+    """A PATH with the usual tools, and stand-ins for Docker, kind, kubectl, Helm and sysctl."""
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.programs = folder, folder / "bin"
         self.programs.mkdir()
         for tool in TOOLS.split():
             (self.programs / tool).symlink_to(str(shutil.which(tool)))
-        self.has("docker")
+        self.has("docker", DOCKER)
         self.has("kind")
+        self.has("helm", "echo v4.0.1")
         self.has("kubectl", 'case "$*" in *"-f -") cat ;; esac')
         self.has("sysctl", "echo 1000000")
-        self.has_go("1.24.1", "local")
+        self.has("uname", "echo arm64")  # no build is pinned for it, so that no test asks conda-forge
+        (folder / "calls").touch()
 
     def has(self, name: str, script: str = "") -> None:
+        (self.programs / name).unlink(missing_ok=True)
         (self.programs / name).write_text(f'#!/bin/sh\necho "{name} $*" >>"{self.folder}/calls"\n{script}\n')
         (self.programs / name).chmod(0o755)
 
     def has_go(self, version: str, toolchain: str) -> None:
         self.has("go", f'case "$2" in GOVERSION) echo go{version} ;; GOTOOLCHAIN) echo {toolchain} ;; esac')
 
+    def lacks(self, *names: str) -> None:
+        for name in names:
+            (self.programs / name).unlink()
+
+    def can_download(self, content: bytes, checksum_of: bytes | None = None) -> None:
+        self.has("curl", RELEASES)
+        (self.programs / "release").write_bytes(content)
+        (self.programs / "checksum").write_text(f"{hashlib.sha256(checksum_of or content).hexdigest()}  release\n")
+
     def run(self, script: str, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
         variables |= {"PATH": str(self.programs), "CHAOSBLINK_CACHE": str(self.folder / "cache")}
-        return subprocess.run([ROOT / script, *arguments], env=variables, capture_output=True, text=True, check=False)
+        command = [ROOT / script, *arguments]
+        return subprocess.run(command, env=variables, cwd=self.folder, input="", capture_output=True, text=True)
 
     def calls(self, beginning: str) -> list[str]:
         return [line for line in (self.folder / "calls").read_text().splitlines() if line.startswith(beginning)]
@@ -60,7 +92,6 @@ def test_a_second_cluster_gets_the_images_that_were_built_for_the_first(laptop: 
 
 
 def test_checkouts_in_other_places_share_their_images(laptop: Laptop) -> None:
-    laptop.has("install", f'exec {shutil.which("install")} "$@"')
     for name in ("before-the-cache", "past-the-cache"):  # in the order of the alphabet
         checkout = laptop.folder / name
         for folder in ("platform/kind", "platform/images", "platform/chart/files"):
@@ -91,55 +122,175 @@ def test_another_containerfile_is_built_on_the_base_that_it_names(laptop: Laptop
     assert [laptop.run("platform/images/build.sh", str(recipe)).returncode for _ in range(2)] == [0, 0]
     _, _, mine = laptop.calls("docker build")
     assert "BASE=blinkchamber.test/redis:" in mine
-    assert mine.endswith(str(recipe.parent))
+    with tarfile.open(laptop.programs / "context.tar") as context:
+        assert "./mine.Containerfile" in context.getnames()
     assert "blinkchamber.test/mine:" in laptop.calls("kind load")[-1]
 
 
-def test_all_that_is_missing_is_named_before_anything_is_built(laptop: Laptop) -> None:
-    for name in ("go", "kubectl"):
-        (laptop.programs / name).unlink()
-    done = laptop.run("scripts/create-kind-cluster.sh")
-    (line,) = done.stderr.splitlines()
-    assert (done.returncode, "Go 1.24" in line, "kubectl" in line) == (2, True, True)
-    assert not laptop.calls("kind")
+def test_every_obstacle_is_named_once_before_anything_is_installed(laptop: Laptop) -> None:
+    laptop.has("docker", "echo permission denied while trying to connect to the Docker daemon socket >&2; exit 1")
+    laptop.has("python3", '[ "$1" = --version ] && echo Python 3.10.12')
+    laptop.has("python3.12")
+    laptop.has("id", "echo 1000")
+    for name in ("apt-get", "sudo"):
+        laptop.has(name)
+    done = laptop.run("scripts/install-packages.sh", "--kind-only", "--python=python3")
+    group, python = done.stderr.splitlines()
+    assert "usermod -aG docker" in group
+    assert "is Python 3.10.12: add PYTHON=python3.12" in python
+    assert (done.returncode, laptop.calls("sudo"), laptop.calls("apt-get")) == (2, [], [])
 
 
 @pytest.mark.parametrize(
-    ("version", "toolchain", "code"), [("1.19.8", "", 2), ("1.22.2", "local", 2), ("1.22.2", "auto", 0)]
+    ("program", "says"),
+    [("redis-server", "Redis server v=6.0.16 sha=0:0"), ("apt-cache", "  Candidate: 5:6.0.16-1ubuntu1")],
+)
+def test_an_old_redis_is_named_before_anything_is_installed(laptop: Laptop, program: str, says: str) -> None:
+    laptop.has("apt-get")
+    laptop.has(program, f"echo '{says}'")
+    done = laptop.run("scripts/install-packages.sh")
+    assert (done.returncode, laptop.calls("apt-get")) == (2, [])
+    assert "needs Redis 7 or later, and this system has 6.0.16:" in done.stderr
+
+
+def test_programs_on_the_path_are_used(laptop: Laptop) -> None:
+    laptop.has("kind", "echo kind v0.31.0 go1.25.5 linux/amd64")
+    laptop.has("kubectl", 'case "$*" in *"-f -") cat ;; *) echo Client Version: v1.33.0 ;; esac')
+    assert laptop.run("scripts/create-kind-cluster.sh").returncode == 0
+    assert not list((laptop.folder / "cache/bin").iterdir())
+
+
+@pytest.mark.parametrize(("name", "old"), [("kind", "v0.30.0"), ("kubectl", "v1.32.9")])
+def test_an_old_program_is_replaced_by_a_release_that_matches_its_checksum(laptop: Laptop, name: str, old: str) -> None:
+    laptop.has(name, f"echo {old}")
+    laptop.has_go("1.26.0", "auto")
+    new, kept = b"#!/bin/sh\necho v1.34.3\n", laptop.folder / "cache/bin" / name
+    laptop.can_download(new)
+    assert [laptop.run("platform/kind/tools.sh", name).returncode for _ in range(2)] == [0, 0]
+    assert (kept.read_bytes(), len(laptop.calls("curl")), laptop.calls("go")) == (new, 2, [])
+    kept.unlink()
+    laptop.lacks("go")
+    laptop.can_download(new, checksum_of=b"another")
+    done = laptop.run("platform/kind/tools.sh", name)
+    assert (done.returncode, kept.exists()) == (1, False)
+    assert "does not match its checksum" in done.stderr
+    assert not list(laptop.folder.glob("cache/fetching.*"))
+
+
+def test_a_pinned_package_is_the_first_choice(laptop: Laptop) -> None:
+    laptop.lacks("kind")
+    laptop.has("uname", "echo x86_64")
+    laptop.has("python3", '[ "$1" = -c ] || { mkdir -p files/bin; echo "#!/bin/sh" >files/bin/kind; }')
+    for name in ("curl", "go", "micromamba"):
+        laptop.has(name)
+    assert laptop.run("platform/kind/tools.sh", "kind").returncode == 0
+    assert re.search(r" linux-64/kubernetes-kind-\S+ [0-9a-f]{64} ", laptop.calls("python3 -m")[0])
+    assert laptop.calls("curl") + laptop.calls("go") + laptop.calls("micromamba") == []
+
+
+def test_the_pinned_packages_have_the_pinned_versions() -> None:
+    lines = (ROOT / "platform/kind/versions.env").read_text().splitlines()
+    pins = dict(line.split("=") for line in lines if not line.startswith("#"))
+    for package, version in (("KIND", "KIND_ON_CONDA_FORGE"), ("KUBECTL", "KUBERNETES"), ("HELM", "HELM")):
+        assert f"-{pins[version]}-" in pins[f"{package}_PACKAGE"]
+
+
+def test_podman_serves_a_user_without_docker(laptop: Laptop) -> None:
+    laptop.lacks("docker")
+    laptop.has("podman", DOCKER)
+    laptop.has("kind", f'echo "with $KIND_EXPERIMENTAL_PROVIDER $1 $2" >>{laptop.folder}/calls')
+    commands = (
+        "scripts/install-packages.sh --kind-only",
+        "platform/kind/create.sh",
+        "platform/images/build.sh injector",
+    )
+    for command in (*commands, "platform/kind/delete.sh"):
+        done = laptop.run(*command.split())
+        assert done.returncode == 0, done.stderr
+    assert laptop.calls("with podman")[-3:] == [
+        f"with podman {what}" for what in ("create cluster", "load image-archive", "delete cluster")
+    ]
+
+
+def test_docker_from_snap_gets_a_temporary_folder_that_it_can_see(laptop: Laptop) -> None:
+    (laptop.folder / "snap").mkdir()
+    snap = Laptop(laptop.folder / "snap")
+    snap.has("kind", f'echo "folder $TMPDIR" >>{snap.folder}/calls')
+    assert snap.run("platform/images/build.sh", "base", HOME=str(laptop.folder)).returncode == 0
+    assert snap.calls("folder") == [f"folder {laptop.folder}/snap/docker/common"]
+    assert snap.calls("docker build")[0].endswith(" -")
+
+
+def test_an_archive_spares_an_empty_engine_the_builds(laptop: Laptop) -> None:
+    for _ in range(2):
+        done = laptop.run("platform/images/build.sh", "redis", CHAOSBLINK_IMAGE_ARCHIVE="kept/images.tar")
+        assert done.returncode == 0, done.stderr
+        laptop.lacks("images")
+        shutil.rmtree(laptop.folder / "cache")
+    assert [len(laptop.calls(f"docker {verb}")) for verb in ("build", "save", "load")] == [2, 1, 1]
+
+
+def test_a_failed_build_leaves_its_whole_log_with_the_reports(laptop: Laptop) -> None:
+    laptop.has("docker", "case $1 in build) cat >/dev/null; echo no space; exit 1 ;; image) exit 1 ;; esac")
+    done = laptop.run("platform/images/build.sh", "redis", CI="true")
+    log = laptop.folder / "reports/errors/image-base.log"
+    assert (done.returncode, log.read_text(), str(log) in done.stderr) == (1, "no space\n", True)
+
+
+def test_a_cluster_that_does_not_start_leaves_only_its_logs(laptop: Laptop) -> None:
+    laptop.has("kind", '[ "$1" != create ]')
+    assert laptop.run("scripts/create-kind-cluster.sh").returncode == 1
+    assert [call.split()[1] for call in laptop.calls("kind")[-3:]] == ["create", "export", "delete"]
+
+
+def test_further_nodes_are_plain_workers(laptop: Laptop) -> None:
+    assert [laptop.run("platform/kind/create.sh", "--nodes", count).returncode for count in ("3", "x", "6")] == [
+        2,
+        2,
+        0,
+    ]
+    nodes = yaml.safe_load((laptop.folder / "cache/blinkchamber.yaml").read_text())["nodes"]
+    assert ["labels" in node for node in nodes] == [False, False, False, True, False, False]
+    assert all(len(node["extraMounts"]) == 4 for node in nodes)
+
+
+@pytest.mark.parametrize(
+    ("version", "toolchain", "named"), [("1.19.8", "", True), ("1.22.2", "local", True), ("1.22.2", "auto", False)]
 )
 def test_an_old_go_must_be_able_to_download_a_newer_one(
-    laptop: Laptop, version: str, toolchain: str, code: int
+    laptop: Laptop, version: str, toolchain: str, named: bool
 ) -> None:
     laptop.has_go(version, toolchain)
-    assert laptop.run("scripts/create-kind-cluster.sh").returncode == code
+    assert ("Go 1.24" in laptop.run("scripts/create-kind-cluster.sh", "--registry-free").stderr) == named
 
 
 def test_inotify_limits_that_stay_low_are_refused_with_their_command(laptop: Laptop) -> None:
     laptop.has("sysctl", 'case "$2" in *instances) echo 128 ;; *) echo 524288 ;; esac')
     done = laptop.run("scripts/create-kind-cluster.sh")
-    assert (done.returncode, laptop.calls("kind")) == (2, [])
+    assert (done.returncode, laptop.calls("kind create")) == (2, [])
     assert done.stderr.endswith("sysctl fs.inotify.max_user_instances=512\n")
 
 
-def test_low_inotify_limits_are_raised_until_the_cluster_is_deleted(laptop: Laptop) -> None:
+@pytest.mark.parametrize("setter", ["sysctl", "docker"])
+def test_low_inotify_limits_are_raised_until_the_cluster_is_deleted(laptop: Laptop, setter: str) -> None:
     (limit := laptop.folder / "limit").write_text("128\n")
-    cases = f'-qw*) echo "${{2#*=}}" >{limit} ;; "-q -p"*) cut -d= -f2 "$3" >{limit} ;; *instances) cat {limit}'
-    laptop.has("sysctl", f'case "$*" in {cases} ;; *) echo 524288 ;; esac')
+    sets = f'case "$*" in *-qw*) for last; do :; done; echo "${{last#*=}}" >{limit} ;; esac'
+    reads = f'case "$*" in "-n "*instances) cat {limit} ;; -n*) echo 524288 ;; esac'
+    laptop.has("sysctl", reads)
+    laptop.has(setter, f"{sets}; {reads}")
     assert (laptop.run("scripts/create-kind-cluster.sh").returncode, limit.read_text()) == (0, "512\n")
     assert (laptop.run("platform/kind/delete.sh").returncode, limit.read_text()) == (0, "128\n")
 
 
 @pytest.mark.parametrize(("free", "code", "warns"), [(14, 2, True), (20, 0, True), (40, 0, False)])
 def test_a_small_disk_is_named_before_anything_is_built(laptop: Laptop, free: int, code: int, warns: bool) -> None:
-    laptop.has("df", f"echo Avail; echo '   {free}'")
+    laptop.has("df", f"echo Filesystem; echo /dev/a 0 0 {free * 10**9 // 1024 + 1} 0% /")
     done = laptop.run("scripts/create-kind-cluster.sh")
     assert (done.returncode, f"and {free} GB are free" in done.stderr) == (code, warns)
 
 
 def test_the_suites_image_is_built_from_an_archive_without_git(laptop: Laptop) -> None:
-    for tool in ("install", "tar"):
-        laptop.has(tool, f'exec {shutil.which(tool)} "$@"')
-    laptop.has("go", "touch helm")
+    laptop.has("go", 'echo go1.26; [ "$1" != build ] || echo "#!/bin/sh" >helm')
     left_out = shutil.ignore_patterns(".*", "__pycache__", "reports", "tests")
     checkout = shutil.copytree(ROOT, laptop.folder / "unzipped", ignore=left_out)
     (checkout / "password").touch()
@@ -157,7 +308,6 @@ def test_vaults_images_keep_the_program_of_the_last_build(laptop: Laptop) -> Non
 
 
 def test_the_container_for_make_chaos_gets_zitadels_program(laptop: Laptop) -> None:
-    laptop.has("mktemp", f"echo {laptop.folder}/context")
     laptop.has("zitadel")
     codes = [laptop.run("scripts/chaos-in-container.sh", ZITADEL=name).returncode for name in ("absent", "", "zitadel")]
     assert codes == [2, 0, 0]
@@ -165,7 +315,8 @@ def test_the_container_for_make_chaos_gets_zitadels_program(laptop: Laptop) -> N
 
 
 def test_the_container_gets_the_release_from_this_machines_cache(laptop: Laptop) -> None:
-    for tool in ("chmod", "curl", "gzip", "mktemp", "mv", "tar", "uname"):
+    laptop.lacks("uname")
+    for tool in ("curl", "uname"):
         (laptop.programs / tool).symlink_to(str(shutil.which(tool)))
     variables = {"ZITADEL": "release", "HOME": str(laptop.folder), zitadel_release.MIRROR: laptop.folder.as_uri()}
     assert laptop.run("scripts/chaos-in-container.sh", **variables).returncode == 2
@@ -179,9 +330,3 @@ def test_a_docker_without_cpu_weights_still_makes_a_cluster(laptop: Laptop) -> N
     laptop.has("docker", '[ "$1" != update ]')
     done = laptop.run("scripts/create-kind-cluster.sh")
     assert (done.returncode, "cannot give the suite's node priority" in done.stdout) == (0, True)
-
-
-def test_missing_gnu_tools_are_named(laptop: Laptop) -> None:
-    (laptop.programs / "timeout").unlink()
-    done = laptop.run("platform/images/build.sh", "--build-only", "suite")
-    assert (done.returncode, "GNU coreutils" in done.stderr) == (2, True)

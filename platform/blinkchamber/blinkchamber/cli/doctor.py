@@ -24,6 +24,7 @@ from blinkchamber.local import network, preflight
 from blinkchamber.local.layout import pg_bin
 from blinkchamber.local.target import read_record, standing
 from chaosblink.environment import for_tools
+from chaosblink.limits import allowed_cores
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 from chaosblink.state import nearest, state_root
@@ -56,7 +57,7 @@ def examine() -> list[Check]:
     try:
         preflight.check_system()
     except PlatformError as error:
-        return [Check("Linux", False, str(error), tuple(PURPOSES))]
+        return [Check("Linux", False, str(error), (LOCAL, PARTITIONS)), _engine()]
     groups: tuple[Callable[[], list[Check]], ...] = (_machine, _user, _programs, _vault, _platforms, _kind)
     return [check for group in groups for check in group()]
 
@@ -99,13 +100,14 @@ def render(checks: list[Check]) -> str:
 
 def _machine() -> list[Check]:
     machine, load, python = capacity.here(), os.getloadavg()[0], sys.version_info
-    cores, free = machine.cores, machine.free_gib
+    cores, free = allowed_cores(), machine.free_gib
+    counted = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     root = state_root()
     disk = psutil.disk_usage(str(nearest(root))).free / 2**30
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
-        Check("two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "clients and servers share them: add cores"),
+        Check("two cores", cores >= 2, counted, (LOCAL, KIND), "clients and servers share them: add cores"),
         *[
             Check(f"{need:g} GiB of memory for a {purpose}", free >= need, f"{free:.1f} GiB available", (purpose,))
             for purpose, need in MEMORY_GIB.items()
@@ -142,7 +144,7 @@ def _user() -> list[Check]:
     bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
     remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
     hint = "a container needs CAP_SYS_ADMIN for them"
-    needs_namespaces = (PARTITIONS,) if _said("docker", "info") is not None else (PARTITIONS, KIND)
+    needs_namespaces = (PARTITIONS,) if _engine().ok else (PARTITIONS, KIND)
     return [
         Check("root", root, f"uid {os.geteuid()}", (PARTITIONS,), "run as root; without it a platform uses loopback"),
         Check("network namespaces", possible, namespaces, needs_namespaces, hint),
@@ -199,26 +201,36 @@ def _platforms() -> list[Check]:
     return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", (), busy)]
 
 
+def _engine() -> Check:
+    """Look for an engine that runs kind from pulled images. Root's Podman on Debian serves the cluster without them."""
+    builds_its_own = os.geteuid() == 0 and shutil.which("apt-get")
+    for name in ("docker",) if builds_its_own else ("docker", "podman"):
+        if _said(name, "info") is not None:
+            return Check("container engine", True, f"{name} answers", (KIND,))
+    remedy = "install and start Docker or Podman; Docker also needs this user in the group docker"
+    return Check("container engine", False, "none answers", (KIND,), remedy)
+
+
 def _kind() -> list[Check]:
-    docker, root = _said("docker", "info") is not None, os.geteuid() == 0
+    pulling = _engine()
+    docker, root = pulling.ok, os.geteuid() == 0
     packages = (PLATFORM / "kind" / "packages.txt").read_text().splitlines() if not docker else []
     named = [name for line in packages for name in line.partition("#")[0].split()]
     missing = " ".join(name for name in named if _said("dpkg-query", "-W", name) is None)
     go = re.search(r"go(\d+)\.(\d+)", _version(_which("go"), "version"))
     new_enough = go is not None and (int(go[1]), int(go[2])) >= (1, 24)
+    go_found = go[0] if go else "not needed" if docker else "not installed"
     podman = _version(_which("podman"), "--version")
-    engine = "docker answers" if docker else f"podman: {podman or 'not installed'}"
+    engine = pulling.found if docker else f"podman: {podman or 'not installed'}"
     without = "packages for a cluster without an image registry"
     lacking = f"missing: {missing}" if missing else "not needed" if docker else "all installed"
     cgroups = "v2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "v1"
     writable = os.access("/sys/fs/cgroup", os.W_OK)
     access = "managed by Docker" if docker else "writable" if writable else "not writable"
     return [
-        Check("container engine", docker or bool(podman), engine, (KIND,), "Docker, or podman and runc"),
+        Check("container engine", docker or bool(podman), engine, (KIND,), pulling.remedy),
         Check(without, not missing, lacking, (KIND,), f"as root: apt-get install {missing}"),
-        Check(
-            "Go 1.24 or later", new_enough, go[0] if go else "not installed", (KIND,), "kind is built from its module"
-        ),
+        Check("Go 1.24 or later", docker or new_enough, go_found, (KIND,), "or Docker, which needs no Go"),
         Check("cgroups", docker or writable, f"{cgroups}, {access}", (KIND,), "run as root"),
         Check("root, or a Docker daemon that answers", docker or root, f"uid {os.geteuid()}", (KIND,)),
     ]

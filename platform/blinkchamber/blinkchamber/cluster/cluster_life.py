@@ -17,7 +17,6 @@ from blinkchamber.cluster import values
 from blinkchamber.cluster._children import run_to_end
 from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
 from blinkchamber.cluster.target import state_of
-from blinkchamber.local.preflight import check_system
 from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
@@ -55,7 +54,6 @@ class Cluster:
                 "only kind clusters are made here; on your own cluster: "
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
-        check_system()
         if not self._exists():
             from blinkchamber.cluster import images
 

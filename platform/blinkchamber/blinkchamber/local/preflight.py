@@ -52,6 +52,8 @@ LONGEST_PATH = 107 - len("/instances/pgpool-0/data/run/.s.PGSQL.9898")
 
 LOOP_DEVICES = CHART / "files" / "fileservice" / "loop-devices.sh"
 """The file service runs it too."""
+OLDEST_REDIS = 7
+"""The first major version with `bind-source-addr`, which the start scripts set."""
 LEAST_MIB = 300
 """MiB that a platform writes until it is up, without optional parts."""
 
@@ -141,6 +143,7 @@ def obstacles(name: str, namespaces: bool) -> dict[str, str]:
         "a user with a name": _account(),
         "a folder for the state": _state_folder(name),
         "the servers' users": _servers_users(),
+        f"Redis {OLDEST_REDIS} or later": _redis(),
         "free ports": "" if namespaces else _ports(),
     }
 
@@ -154,6 +157,16 @@ def cannot_mount() -> str:
         return f"its volume cannot be mounted without {missing[0]}"
     done = subprocess.run(["sh", LOOP_DEVICES], env=minimal(), capture_output=True, text=True, check=False)
     return f"no loop device can be used here: {done.stderr.strip()}" if done.returncode else ""
+
+
+def _redis() -> str:
+    found = re.search(r" v=((\d+)[\d.]*)", _output("redis-server", "--version"))
+    if not found or int(found[2]) >= OLDEST_REDIS:
+        return ""
+    return (
+        f"the local platform needs Redis {OLDEST_REDIS} or later, and this system has {found[1]}: "
+        f"add Redis's own repository (redis.io/docs/install) and upgrade it; {_ELSEWHERE}"
+    )
 
 
 def _account() -> str:
