@@ -196,6 +196,10 @@ class Signs:
         """Return whether clients will need the servers' CA."""
         return False
 
+    def _injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:  # noqa: ARG002
+        """Return the files, each with one bare secret, that this product's agent puts into such a pod."""
+        return []
+
     def variables_of(self, product: Product, kind: str) -> Variables:
         """Return the variables that tell the account of a product's servers."""
         return product.variables.get(kind, self.variables)

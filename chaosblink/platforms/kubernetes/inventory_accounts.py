@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from chaosblink import components
 from chaosblink.components.entry import CA
-from chaosblink.components.signs import Seen, Variables
+from chaosblink.components.signs import Seen, Variables, every
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.inventory_services import labels
 
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 
 Entry = dict[str, Any]
 Notes = dict[str, str]
-_AGENT, _TEMPLATE = "vault.hashicorp.com/", "agent-inject-template-"
-"""How the annotations for Vault's injector begin, and among them those with a file's template."""
 
 
 class Key(NamedTuple):
@@ -44,7 +42,7 @@ def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
     wanted = [name for name in held if name in account]
     keys = {name: held[name].key if held[name].secret == secret else "/".join(held[name]) for name in wanted}
     if keys := {name: key for name, key in keys.items() if key != name} | files:
-        entry["keys"], notes["keys"] = keys, "Vault's agent injects these files" if files else ""
+        entry["keys"], notes["keys"] = keys, "an agent injects these files into the pods" if files else ""
     name, _, port = service.partition(":")
     inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
     seen = Seen(
@@ -111,16 +109,12 @@ def _first(found: Found, box: Json, names: tuple[str, ...]) -> Key | str | None:
 
 
 def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
-    """Return the file of Vault's agent that one of these variables names, or else one that is named like them.
+    """Return the injected file that one of these variables names, or else one that is named like them.
 
-    It goes before a Secret, as in the start scripts of Bitnami's images. Only a template leaves the bare value in it.
+    It goes before a Secret, as in the start scripts of Bitnami's images.
     """
     annotations = pod["metadata"].get("annotations") or {}
-    said = {key.removeprefix(_AGENT): value for key, value in annotations.items() if key.startswith(_AGENT)}
-    files = []
-    for name in (key.removeprefix(_TEMPLATE) for key in said if key.startswith(_TEMPLATE)):
-        folder = said.get(f"secret-volume-path-{name}") or said.get("secret-volume-path", "/vault/secrets")
-        files.append(PurePosixPath(folder, said.get(f"agent-inject-file-{name}", name)))
+    files = [file for each in every().values() for file in each._injected_files(annotations)]
     values = {each["name"]: each.get("value") for each in box.get("env") or []}
     named = [file for file in files if str(file) in map(values.get, names)]
     is_first = box is pod["spec"]["containers"][0]  # a sidecar, such as a Sentinel, may have another password

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice, Cause, Failure, _Likely
@@ -77,6 +78,16 @@ class VaultSigns(Signs):
     def uses_tls(self, seen: Seen) -> bool:
         """Go by the address that the server's own command line uses."""
         return "https:" in seen.plain.get("url", "")
+
+    def _injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
+        """Take only those with a template. The others hold a whole secret in Go's notation."""
+        agent, template = "vault.hashicorp.com/", "agent-inject-template-"
+        said = {key.removeprefix(agent): value for key, value in annotations.items() if key.startswith(agent)}
+        usual = said.get("secret-volume-path", "/vault/secrets")
+        return [
+            PurePosixPath(said.get(f"secret-volume-path-{name}", usual), said.get(f"agent-inject-file-{name}", name))
+            for name in (key.removeprefix(template) for key in said if key.startswith(template))
+        ]
 
 
 SIGNS = VaultSigns(
