@@ -6,6 +6,7 @@ The stand-in serves users, roles and logins; a fake serves what the stand-in lac
 from __future__ import annotations
 
 import functools
+import hmac
 import runpy
 import subprocess
 from collections.abc import Iterator
@@ -14,13 +15,15 @@ from typing import Any
 
 import httpx
 import pytest
+from standin_servers import Platform
 
 from blinkchamber.clients.credentials import PATH
-from blinkchamber.clients.zitadel_setup import Order, Setup
+from blinkchamber.clients.zitadel_setup import NEVER, Order, Setup, _guest_setup
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.local import secret_files
 from blinkchamber.locations import CHART
 from chaosblink.environment import minimal
+from chaosblink.instances import PlatformError
 from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 
@@ -87,3 +90,14 @@ def test_the_suite_logs_in_with_what_the_set_up_has_stored(issuer: Issuer, vault
     for path, body in zitadel.calls:
         assert_known(path, "Request", body)
         assert_known(path, "Response", zitadel.answers().get(path.rpartition("/")[2], {}))
+
+
+def test_another_chart_gets_test_users_also_at_a_second_attempt(issuer: Issuer, platform: Platform) -> None:
+    masterkey = Path(platform.nodes[0].environment["MASTERKEY_FILE"]).read_bytes()
+    token, names = hmac.digest(masterkey, b"administrator", "sha256").hex(), ["a@shop.test", "b@shop.test"]
+    with httpx.Client(base_url=issuer.url, trust_env=False) as client:
+        first, second = (_guest_setup(client, token, 10).run(names, "Password-1", NEVER) for _ in range(2))
+        assert first == second
+        assert (first["client_id"], first["username"]) == (issuer.client_id, "a@shop.test\nb@shop.test")
+        with pytest.raises(PlatformError, match=r"a test user logs in: .*password:400"):
+            _guest_setup(client, token, 0).run(names, "Another-password-1", NEVER)

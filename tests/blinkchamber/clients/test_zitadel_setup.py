@@ -125,3 +125,29 @@ def test_nothing_is_created_while_vault_refuses(run: Run, zitadel: Administratio
     with pytest.raises(PlatformError, match="Vault's role `clients`"):
         run(vault_password="wrong", within_s=0)
     assert zitadel.calls == []
+
+
+def test_an_early_zitadel_gets_its_application_through_the_first_api(
+    fake: Fake, zitadel: Administration, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Chart 9.0 installs ZITADEL 4.0, which lacks three services of the second API."""
+    projects, usual = "/management/v1/projects", zitadel.handle_request
+    first_api = {
+        "/admin/v1/members": httpx.Response(200, json={}),
+        projects: httpx.Response(409, json={"code": 6, "message": "Project already exists"}),
+        f"{projects}/_search": httpx.Response(200, json={"result": [{"id": "7"}]}),
+        f"{projects}/7/apps/oidc": httpx.Response(200, json={}),
+        f"{projects}/7/apps/_search": httpx.Response(200, json={"result": [{"oidcConfig": {"clientId": CLIENT}}]}),
+    }
+
+    def answer(request: httpx.Request) -> httpx.Response:
+        if request.url.path.startswith(("/zitadel.application.", "/zitadel.project.", "/zitadel.internal_permission.")):
+            return httpx.Response(404, json={"code": 5, "message": "Not Found"})
+        return first_api.pop(request.url.path, None) or usual(request)
+
+    monkeypatch.setattr(zitadel, "handle_request", answer)
+    place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
+    with httpx.Client(transport=zitadel, trust_env=False, **place) as client:
+        setup = zitadel_setup._guest_setup(client, ORDER.admin_token, 0)
+        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.NEVER)
+    assert (account["client_id"], first_api, fake.seen["userinfo"]) == (CLIENT, {}, 1)

@@ -99,6 +99,9 @@ class _Administrator:
     def _add_login_client(self, organization: str, roles: list[str]) -> None:
         machine = {"name": "BlinkChaos login client"}
         self._add(f"{USERS}/CreateUser", organizationId=organization, userId=NAME, username=NAME, machine=machine)
+        self._grant(roles)
+
+    def _grant(self, roles: list[str]) -> None:
         administrator = "internal_permission.v2.InternalPermissionService/CreateAdministrator"
         self._add(administrator, userId=NAME, resource={"instance": True}, roles=roles)
 
@@ -144,8 +147,10 @@ class _Administrator:
             self._call(procedure, **body)
 
     def _call(self, procedure: str, **body: Any) -> Json:
-        headers = {"authorization": f"Bearer {self._token}"}
-        return _json(self._zitadel.post(f"/zitadel.{procedure}", json=body, headers=headers))
+        return _json(self._post(f"/zitadel.{procedure}", body))
+
+    def _post(self, path: str, body: Json) -> httpx.Response:
+        return self._zitadel.post(path, json=body, headers={"authorization": f"Bearer {self._token}"})
 
 
 class Setup(_Administrator):
@@ -241,6 +246,36 @@ class _GuestSetup(_Administrator):
         return str(found["login"]["oidcConfiguration"]["clientId"])
 
 
+class _EarlyGuestSetup(_GuestSetup):
+    """The same before ZITADEL 4.5, which has roles, projects and applications only in its first API."""
+
+    def _grant(self, roles: list[str]) -> None:
+        with suppress(Exists):
+            _json(self._post("/admin/v1/members", {"userId": NAME, "roles": roles}))
+
+    def _add_application(self, organization: str) -> str:
+        self._zitadel.headers["x-zitadel-orgid"] = organization
+        projects = "/management/v1/projects"
+        applications = f"{projects}/{self._named(projects, projects, {'name': NAME})['id']}/apps"
+        wanted = {key: value for key, value in APPLICATION.items() if key != "applicationType"} | {"name": "login"}
+        return str(self._named(applications, f"{applications}/oidc", wanted)["oidcConfig"]["clientId"])
+
+    def _named(self, collection: str, path: str, body: Json) -> Json:
+        """Create an object unless it exists, and return it as its collection lists it."""
+        with suppress(Exists):
+            _json(self._post(path, body))
+        query = {"queries": [{"nameQuery": {"name": body["name"]}}]}
+        return dict(_json(self._post(f"{collection}/_search", query))["result"][0])
+
+
+def _guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> _GuestSetup:
+    """Return the set-up that fits a ZITADEL's version."""
+    setup = _GuestSetup(zitadel, token, within_s)
+    answer = setup._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
+    is_early = answer.status_code in (404, 501) and "unable to set instance" not in answer.text
+    return _EarlyGuestSetup(zitadel, token, within_s) if is_early else setup
+
+
 def _login_name(number: int) -> str:
     return f"user-{number}@blinkchamber.test"
 
@@ -251,6 +286,7 @@ def _json(answer: httpx.Response) -> Json:
     said = " ".join(answer.text.split())
     # For an id that is taken, ZITADEL's code is `failed_precondition`, and only its message says "already".
     exists = "already_exists" in said or ("failed_precondition" in said and "already" in said.lower())
+    exists |= answer.status_code == 409 and "already" in said.lower()  # its first API has numbers for codes
     raise (Exists if exists else Refused)(f"{answer.url.path.rpartition('/')[2]}: {answer.status_code} {said[:120]}")
 
 

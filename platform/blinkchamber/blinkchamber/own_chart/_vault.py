@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import tenacity
 
 from blinkchamber.own_chart import _pods, _secrets
 from blinkchamber.own_chart._pods import Door
@@ -50,6 +51,12 @@ path "sys/ha-status" { capabilities = ["read"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
 """
 """The clients write below chaos/, and the conformance rules read the rest."""
+
+
+def _may_pass(error: BaseException) -> bool:
+    """Return whether a change of the leader explains an error. On a busy machine, a new Vault has some."""
+    is_unavailable = isinstance(error, Answered) and not 400 <= error.status < 500
+    return is_unavailable or isinstance(error, OSError | httpx.HTTPError)
 
 
 class Vault:
@@ -169,6 +176,12 @@ class Vault:
                 found |= {"CACERT": str(Path(folder, CA)), "TLS_SERVER_NAME": door.host}
             yield {f"{product}_{name}": value for product in ("VAULT", "BAO") for name, value in found.items()}
 
+    @tenacity.retry(
+        retry=tenacity.retry_if_exception(_may_pass),
+        stop=tenacity.stop_after_attempt(4),
+        wait=tenacity.wait_fixed(2),
+        reraise=True,
+    )
     def account(self) -> Json:
         """Create the engine, the policy and a token; return the entry's keys for them."""
         mount, token = self.part.written.get("mount", NAME), self.administrator()

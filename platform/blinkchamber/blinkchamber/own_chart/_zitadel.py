@@ -95,7 +95,7 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
             lambda: _token_for(admin.key, door.http, issuer), STEP_S, f"ZITADEL accepts the key in {admin.source}", 1.0
         )
         expires = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=TOKEN_DAYS)
-        setup = zitadel_setup._GuestSetup(door.http, token, STEP_S)
+        setup = zitadel_setup._guest_setup(door.http, token, STEP_S)
         account = setup.run(*_users(api, part.namespace), f"{expires:%Y-%m-%dT%H:%M:%SZ}")
     _secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
     return {"secret": ACCOUNT, "issuer": issuer}
