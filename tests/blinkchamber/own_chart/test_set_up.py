@@ -1,0 +1,104 @@
+"""The guesses, their corrections, the search for ZITADEL's administrator, and the consent of `set-up`."""
+
+import json
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from blinkchamber.own_chart import _zitadel
+from blinkchamber.own_chart.set_up import SetUp, read_corrections
+from chaosblink.cli import main
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import api
+from chaosblink.text_files import FileError
+from tests.support.described.shop import box
+from tests.support.kubernetes import local_pods
+
+ZITADEL = {"app.kubernetes.io/name": "zitadel", "app.kubernetes.io/component": "start"}
+KEY = {"type": "serviceaccount", "keyId": "1", "key": "private", "userId": "2"}
+
+
+@pytest.fixture
+def shop():
+    with local_pods.serving() as made:
+        made.pod("cache", "127.0.0.1", {"app": "cache"}, box("redis", 6379, env={"REDIS_PASSWORD": ("cache", "word")}))
+        made.secret("cache", {"word": "a"})
+        yield made
+
+
+@pytest.fixture
+def zitadel(shop):
+    shop.pod("id", "127.0.0.1", ZITADEL, box("zitadel", 8080, env={"ZITADEL_EXTERNALDOMAIN": "id.shop.test"}))
+    shop.service("id", ZITADEL, 8080)
+    shop.secret("login-client", {"pat": "of the login page"})
+    shop.secret("github", {"pat": "of another service", "account.json": json.dumps({"type": "service_account"})})
+
+
+def set_up(shop, corrections):
+    return SetUp(shop.api, "shop", corrections, lambda _: None, own_cluster=True)
+
+
+def test_corrections_win_key_by_key(shop, tmp_path):
+    (file := tmp_path / "mine.yaml").write_text("{redis: {back_within: 15}, rates: {logins: 0.5}}")
+    guessed = {"namespace": "shop", "selector": "app=cache", "secret": "cache", "keys": {"password": "word"}}
+    assert set_up(shop, read_corrections(file)).platform() == {
+        "redis": guessed | {"back_within": "15"},
+        "rates": {"logins": "0.5"},
+    }
+
+
+def test_another_secret_drops_the_guessed_keys(shop):
+    shop.secret("mine", {"password": "b"})
+    assert "keys" not in set_up(shop, {"redis": {"secret": "mine"}}).platform()["redis"]
+
+
+@pytest.mark.usefixtures("zitadel")
+def test_null_leaves_an_entry_out(shop):
+    assert list(set_up(shop, {"identity": None}).platform()) == ["redis"]
+    with pytest.raises(PlatformError, match="no servers to test were found in the namespace shop"):
+        set_up(shop, {"identity": None, "redis": None}).platform()
+
+
+@pytest.mark.parametrize(
+    ("text", "said"), [("[a]", "it takes entries"), ("valt: {}", "vault"), ("redis: 1", "mapping")]
+)
+def test_a_file_without_entries_is_refused(tmp_path, text, said):
+    (file := tmp_path / "mine.yaml").write_text(text)
+    with pytest.raises(FileError, match=said):
+        read_corrections(file)
+
+
+@pytest.mark.usefixtures("zitadel")
+def test_a_wrong_correction_creates_nothing(shop):
+    shop.secret("iam-admin-pat", {"pat": "a"})
+    with pytest.raises(FileError, match="back_within"):
+        set_up(shop, {"redis": {"back_within": "soon"}}).platform()
+    assert shop.written == []
+
+
+@pytest.mark.usefixtures("zitadel")
+def test_other_tokens_are_not_taken_for_the_administrators(shop):
+    with pytest.raises(PlatformError, match=r"set zitadel\.configmapConfig\.FirstInstance\.Org\.Machine"):
+        set_up(shop, {}).platform()
+
+
+@pytest.mark.usefixtures("zitadel")
+@pytest.mark.parametrize(("name", "held"), [("iam-admin-pat", {"pat": "a"}), ("robot", {"r.json": json.dumps(KEY)})])
+def test_nothing_is_created_without_consent(shop, monkeypatch, name, held):
+    shop.secret(name, held)
+    monkeypatch.setattr(api, "connect", lambda _: shop.api)
+    monkeypatch.setattr(_zitadel, "set_up", lambda *_: pytest.fail("users were created"))
+    result = CliRunner().invoke(main, ["set-up", "--context", "mine", "--namespace", "shop"])
+    assert (result.exit_code, result.stdout, shop.written) == (2, "", [])
+    assert f"as the administrator in the Secret {name}: 10 test users" in result.stderr
+    assert "--yes" in result.stderr
+
+
+@pytest.mark.usefixtures("zitadel")
+def test_the_users_own_account_is_left_alone(shop, monkeypatch):
+    shop.secret("chaosblink-identity", dict.fromkeys(("username", "password", "client_id"), "a"))
+    monkeypatch.setattr(api, "connect", lambda _: shop.api)
+    result = CliRunner().invoke(main, ["set-up", "--context", "mine", "--namespace", "shop"])
+    assert yaml.safe_load(result.stdout)["identity"]["secret"] == "chaosblink-identity"
+    assert shop.written == []
