@@ -87,8 +87,9 @@ fi
 
 # The context goes through a pipe, because Docker from snap may read neither hidden folders nor /tmp.
 build_with_docker() {
-  COPYFILE_DISABLE=1 tar --no-xattrs -cf - -C "$(cd "$2" && pwd)" . -C "$(cd "$(dirname "$3")" && pwd)" "${3##*/}" |
-    docker build --tag "$1" --file "${3##*/}" "${@:4}" -
+  local files=(-C "$(cd "$2" && pwd)" .)
+  [[ $2/${3##*/} -ef $3 ]] || files+=(-C "$(cd "$(dirname "$3")" && pwd)" "${3##*/}")
+  COPYFILE_DISABLE=1 tar --no-xattrs -cf - "${files[@]}" | docker build --tag "$1" --file "${3##*/}" "${@:4}" -
 }
 build_with_podman() { podman build --tag "$1" --file "$3" "${@:4}" "$2"; }
 

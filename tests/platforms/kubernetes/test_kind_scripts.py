@@ -123,7 +123,7 @@ def test_another_containerfile_is_built_on_the_base_that_it_names(laptop: Laptop
     _, _, mine = laptop.calls("docker build")
     assert "BASE=blinkchamber.test/redis:" in mine
     with tarfile.open(laptop.programs / "context.tar") as context:
-        assert "./mine.Containerfile" in context.getnames()
+        assert context.getnames() == [".", "./mine.Containerfile"], "Docker refuses a file that comes twice"
     assert "blinkchamber.test/mine:" in laptop.calls("kind load")[-1]
 
 
