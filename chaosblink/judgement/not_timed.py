@@ -6,12 +6,12 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.judgement import _allowance, _late_rules
-from chaosblink.judgement._allowance import PROMPT_MS as PROMPT_MS
-from chaosblink.judgement._allowance import TIMEOUTS_NS as TIMEOUTS_NS
 from chaosblink.judgement._allowance import Check as Check
 from chaosblink.judgement._allowance import only_late as only_late
 from chaosblink.judgement._late_rules import Rule, Timing
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
+from chaosblink.judgement._timeouts import PROMPT_MS as PROMPT_MS
+from chaosblink.judgement._timeouts import TIMEOUTS_NS as TIMEOUTS_NS
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
@@ -58,15 +58,15 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
     judge = checker(promise.checker)
     if found.verdict not in ("fail", "unknown") or about_data(promise.checker) or recorded.lacks(T0, *judge.NEEDS):
         return Timing(found.verdict), found
-    late = _allowance.late_time(recorded, judge.kind, found)
-    if not late or not _evidence(recorded):
+    mattered = _allowance.when_speed_mattered(recorded, judge.kind, found)
+    if not mattered or not _evidence(recorded):
         return Timing(found.verdict), found
-    again = _allowance.with_allowance(recorded, promise, found, check, late)
+    again = _allowance.with_allowance(recorded, promise, found, check, mattered)
     time_could_help = found.verdict == "fail" and judge.kind is not Kind.LEADER_CHANGES
     timing = Timing(
         found.verdict,
         with_allowance=again.verdict,
-        no_idle_cpu=starved(recorded, late),
+        no_idle_cpu=starved(recorded, mattered),
         only_late=time_could_help and only_late(recorded, promise, check),
         stayed_down=_never_returned(recorded, judge.kind, found) and _as_quick_as_before(recorded),
     )
