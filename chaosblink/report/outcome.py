@@ -16,12 +16,13 @@ from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.report._deciding import outcome_facts, suggestions
-from chaosblink.report._deciding.outcome_facts import AMISS, Facts, listing
-from chaosblink.report._deciding.outcome_facts import key as key
+from chaosblink.report._deciding.known_failures import about
+from chaosblink.report._deciding.outcome_facts import Facts
 from chaosblink.report._deciding.suggestions import Suggestion
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known, _counts_clients, _harm
 from chaosblink.report.verdict_view import (
+    AMISS,
     FAIL,
     NOT_RUN,
     NOT_TIMED,
@@ -30,6 +31,7 @@ from chaosblink.report.verdict_view import (
     WORDS,
     Row,
     _is_conformance,
+    _key,
     counted,
     counts,
     word_of,
@@ -38,6 +40,7 @@ from chaosblink.signoff.signature import Waiver
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = _outcome_rules.BROKEN, _outcome_rules.NOT_POSSIBLE, _outcome_rules.INTERRUPTED
 JUDGED = "run-is-judged"
+key = _key
 _KINDS = ("promises", "conformance tests", "failover tests")
 """What the headline counts separately."""
 _EXCUSES = {
@@ -133,7 +136,7 @@ def _worded(facts: Facts, decision: Decision) -> Outcome:
     ruled = list(zip(facts.verdicts, decision.rules, strict=True))
     failing = [row for row, rule in ruled if rule in FAILING]
     let_pass = {key(row): why for excuse, why in _EXCUSES.items() for row, rule in ruled if rule is excuse}
-    let_pass |= {name: _as_known(waiver) for name, waiver in facts.known.items()}
+    let_pass |= {name: _as_known(waiver) for name, waiver in facts.known.covered.items()}
     own = [_row(each) for each in (*facts.failures, *_unjudged(facts, decision))]
     warnings = [*_about_second_thoughts(facts), *_without_ceiling(facts.entries, facts.verdicts)]
     return Outcome(
@@ -143,15 +146,15 @@ def _worded(facts: Facts, decision: Decision) -> Outcome:
         rows=[*facts.verdicts, *own],
         failing=[key(row) for row in (*failing, *own)],
         let_pass=let_pass,
-        known=facts.known,
+        known=facts.known.covered,
         notes=[
             *warnings,
-            *(f"Worse than the known failure: {name} {how}." for name, how in facts.beyond.items()),
+            *(f"Worse than the known failure: {name} {how}." for name, how in facts.known.above_ceiling.items()),
             *_about_let_pass(let_pass, failing),
             *_about_entries(facts.stored.known, [*facts.verdicts, *facts.overruled]),
         ],
         warnings=warnings,
-        beyond=facts.beyond,
+        beyond=facts.known.above_ceiling,
         overruled=facts.overruled,
         entries=[*suggestions.entries(facts, failing).values()],
         suggestions=suggestions.suggestions(facts, failing),
@@ -165,9 +168,13 @@ def _sentence(facts: Facts, decision: Decision) -> str:
     elif decision.too_slow:
         said += "; the machine was too slow for this platform"
     elif decision.word == "INCONCLUSIVE" and FAILING.intersection(decision.rules):
-        said += ", and a time is above its ceiling" if facts.beyond else "; a strict run must time every promise"
-    if facts.known:
-        said += f"; {counted(len(facts.known), 'known failure')}"
+        said += (
+            ", and a time is above its ceiling"
+            if facts.known.above_ceiling
+            else "; a strict run must time every promise"
+        )
+    if facts.known.covered:
+        said += f"; {counted(len(facts.known.covered), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in facts.failures if each.id != JUDGED]:
         said += f"; not met: {names(list(dict.fromkeys(unmet)))}"
     return said
@@ -189,11 +196,11 @@ def _as_known(waiver: Waiver) -> str:
 
 def _without_ceiling(entries: list[Known], verdicts: list[Row]) -> Iterator[str]:
     measured = [row for row in verdicts if row["unit"] and word_of(row) not in (UNKNOWN, NOT_RUN)]
-    if found := [key(row) for row in measured if any(each.ceiling is None for each in listing(row, entries))]:
+    if found := [key(row) for row in measured if any(each.ceiling is None for each in about(row, entries))]:
         yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(found)}."
     slow = [row for row in measured if _counts_clients(row) and _harm(row).get("ms")]
     if found := [
-        key(row) for row in slow if any(each.ceiling and not each._is_duration for each in listing(row, entries))
+        key(row) for row in slow if any(each.ceiling and not each._is_duration for each in about(row, entries))
     ]:
         yield f"Warning: a count of clients passes however slow they get. Use a time as the ceiling of {names(found)}."
 

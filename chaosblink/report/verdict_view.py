@@ -25,6 +25,7 @@ Row = dict[str, Any]
 PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED = "pass", "fail", "unknown", "not run", "not timed"
 ORDER = (FAIL, UNKNOWN, NOT_TIMED, PASS, NOT_RUN)
 """Most important first."""
+AMISS = (FAIL, UNKNOWN, NOT_TIMED)
 SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~"}
 WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """The whole run's verdict as that of a promise."""
@@ -74,6 +75,11 @@ def word_of(verdict: Row) -> str:
     """Return the verdict's word; any other word is unknown."""
     word = str(verdict.get("verdict", ""))
     return word if word in SYMBOLS else UNKNOWN
+
+
+def _key(verdict: Row) -> str:
+    """Return `experiment/promise`."""
+    return f"{verdict.get('experiment')}/{verdict.get('promise')}"
 
 
 def _is_conformance(verdict: Row) -> bool:
@@ -174,7 +180,7 @@ def _heading(component: str) -> str:
 def _row(verdict: Row, titles: Mapping[str, str]) -> Row:
     unit, word = str(verdict.get("unit") or ""), word_of(verdict)
     measured, experiment = verdict.get("measured") or {}, str(verdict.get("experiment") or "")
-    amiss = word in (FAIL, UNKNOWN, NOT_TIMED)
+    amiss = word in AMISS
     rounds = measured.get("rounds") or []
     why = str(verdict.get("why") or "No reason was given.")
     not_counted = (verdict.get("not_counted") or {}).items()
