@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from chaosblink.history import FORM_LOGINS, HistoryError, read_operations
-from chaosblink.judgement.checkers.finding import Finding, checks, commonest, milliseconds, unknown
+from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.logins import _codes
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 
@@ -21,11 +23,10 @@ def form_logins(recorded: Round, bound: float) -> Finding:
     if not logins or not logins[0].end <= t0 < logins[-1].start:
         return unknown("logins through the forms were not recorded both before and after the fault")
     failed = [op for op in logins if op.outcome != "ok"]
-    told = f"{len(failed)} of {len(logins)} logins through the forms failed"
-    told += f": {commonest(op.reason for op in failed)}" if failed else ""
+    told = Fact(What.FORM_LOGINS, count=len(failed), of=len(logins), errors=_codes(failed))
     if not any(op.outcome == "ok" and op.end <= t0 for op in logins):
-        return Finding("fail", None, f"the forms did not work before the fault; {told}")
+        return Finding.of("fail", None, Fact(What.FORMS_DOWN_BEFORE), told)
     if logins[-1].outcome != "ok":
-        return Finding("fail", None, f"the forms still did not work when the round ended; {told}")
+        return Finding.of("fail", None, Fact(What.FORMS_NOT_BACK), told)
     down = milliseconds(max([t0, *(op.start for op in failed)]) - t0)
-    return Finding("pass" if down <= bound else "fail", down, told)
+    return Finding.of("pass" if down <= bound else "fail", down, told)

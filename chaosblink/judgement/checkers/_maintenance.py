@@ -53,7 +53,7 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
     if "ends" not in found:
         return unknown(found.get("unfinished", "the end of the maintenance was not recorded"))
     if found["ends"]:
-        return Finding("fail", 1, f"{found['begins']} {found['ends']}")
+        return Finding.of("fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{found['begins']} {found['ends']}"))
     return Finding("pass", 0, f"{found['begins']} succeeded")
 
 

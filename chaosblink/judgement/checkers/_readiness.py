@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from chaosblink.judgement._size import Size
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import READINESS, T0, Round
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
@@ -83,7 +84,8 @@ def rules_still_hold(recorded: Round, bound: float) -> Finding:
     if (found := of(recorded)) is None:
         return unknown(f"{READINESS} is missing or damaged")
     if len(broken := found.broken()) > bound:
-        return Finding("fail", len(broken), "; ".join(each.line() for each in broken))
+        facts = (Fact(What.RULE_BROKEN, ids=[each.rule], detail=each.line()) for each in broken)
+        return Finding.of("fail", len(broken), *facts)
     if doubts := found.in_doubt():
         return unknown("; ".join(f"{each.rule} could not be checked both times: {each.why}" for each in doubts))
     if found.unsettled:

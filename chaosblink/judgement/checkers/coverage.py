@@ -16,6 +16,7 @@ from statistics import fmean
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
 from chaosblink.judgement.checkers._sent_load import _without_people, shortfall
 from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, covered, joined
@@ -111,12 +112,18 @@ def silent(recorded: Round, client: Client) -> str:
 
 def without_load(recorded: Round) -> str:
     """Return why the round was not under its stated load until its end; empty if it was."""
+    return str(_without_load(recorded))
+
+
+def _without_load(recorded: Round) -> Fact | str:
     if recorded.load is None:  # rounds of early releases do not say whether the file must exist
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded) or _without_people(recorded)
+    if stopped := silent(recorded, recorded.clients[LOCUST]):
+        return stopped
+    return Fact(What.TOO_LITTLE_LOAD, detail=why) if (why := shortfall(recorded)) else _without_people(recorded)
 
 
 def _end_of(file: Path) -> tuple[int, int]:

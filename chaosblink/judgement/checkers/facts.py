@@ -63,6 +63,13 @@ class What(Wording):
     DOWN_BEFORE = "{clients} was unavailable for {ms} before the fault{errors}"
     FAILING = "{count} of the last {of} operations of {clients} were bad{errors}"
     FAILED_TO_THE_END = "{clients} failed to the end{errors}"
+    RELAPSES = "{detail}"
+    FORM_LOGINS = "{count} of {of} logins through the forms failed{errors}"
+    FORMS_DOWN_BEFORE = "the forms did not work before the fault"
+    FORMS_NOT_BACK = "the forms still did not work when the round ended"
+    LOGINS_BACK = "logins were back after {ms}"
+    LOGINS_NOT_BACK = "logins did not come back"
+    PROBES_MISSED = "outside its tolerance: {ids}"
     STAYED_SLOW = (
         "{clients} stayed slow: its {detail} rose from {fact.was_ms:g} to {ms}{allowed}",
         "{clients} stayed slow: its {detail} rose from {was_ms} to {ms}{allowed}",
@@ -73,8 +80,18 @@ class What(Wording):
     )
     # Data and leaders
     LOST = "{server} lacks {count} of {of} acknowledged writes"
+    PLAIN_LOST = "{count} of {of} plain writes lost, up to {ms} from the fault{allowed}"
     VANISHED = "existing data has vanished: {detail}"
     WRONG_ITEMS = "{server}: {count} {detail} ({ids})", "{server}: {count} {detail}"
+    NOT_SERIALIZABLE = "transfers were not atomic and serializable: {detail}"
+    STALE_READS = "not linearizable (times in ms after the fault): {detail}"
+    OUT_OF_TURN = "not linearizable: {detail}"
+    WRONG_SESSIONS = "{detail}"
+    FAILOVERS = "{count} leader changes for one fault: {detail}"
+    LEADER_CHANGED = "the leader changed: {detail}"
+    BYSTANDER_REPLACED = "the leader changed, but the fault hit another server: {detail}"
+    KEPT_LEADING = "{detail}"
+    STILL_CLAIMING = "{server} still claims to lead, beside its successor"
     TWO_LEADERS = "{server} acknowledged {count} writes up to {ms} after {other}'s first"
     NO_MAJORITY = "acknowledged without a majority, within {ms}: {ids}", "{count} writes succeeded without a majority"
     KEPT_WRITING = "{server} acknowledged writes until {ms} after {detail}"
@@ -82,7 +99,17 @@ class What(Wording):
     NOT_REDUNDANT = "no full redundancy within {limit_ms}{because}", "a server was still missing{because}"
     REDUNDANT_LATE = "full redundancy took {ms}{detail}{allowed}"
     REDUNDANCY_LOST = "full redundancy after {ms} was lost again{because}"
+    REDUNDANT = "full redundancy after {ms}"
+    NOT_RECOVERED = "{detail}"
+    FOLLOWER_BEHIND = "{server} lacks {count} of {other}'s writes"
+    RULE_BROKEN = "{detail}"
+    # The fault itself
+    STAGE_HIT = "{detail}"
+    RESIDUE = "the fault left behind: {ids}"
+    NOT_UNDONE = "the fault was not completely undone: {detail}"
+    MAINTENANCE_FAILED = "{detail}"
     # Causes
+    SETTINGS_TOO_SLOW = "the current settings allow an outage of {ms}, but {limit_ms} are promised ({detail})"
     SETTINGS_ALLOW = "its live settings alone allow {ms}"
     FIXED_WAIT = "its {detail} alone waits {ms}", "with the servers' timeouts, any failover takes at least {ms}"
     NO_EXCUSE = "{detail}, which does not explain it"

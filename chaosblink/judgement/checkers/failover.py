@@ -47,7 +47,8 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
         return unknown(found.why)
     changes = len(found.promotions)
     if changes > bound:
-        return Finding("fail", changes, f"{changes} leader changes for one fault: {' then '.join(found.promotions)}")
+        fact = Fact(What.FAILOVERS, count=changes, ids=found.promotions, detail=" then ".join(found.promotions))
+        return Finding.of("fail", changes, fact)
     kind: str = found.kind
     if kind == "restarted in place":  # or the leader outlasted a fault that did not end it
         kind = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
@@ -56,7 +57,9 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     for both in group.at_once:
         late = [op for op in both.old_writes if op.start > healed and not is_plain(op)]
         if both.to_the_end or (returns and late):
-            return Finding("fail", changes + 1, f"{summary}, but the old leader went on: {both}")
+            said = f"{summary}, but the old leader went on: {both}"
+            fact = Fact(What.KEPT_LEADING, server=both.old, other=both.new, ms=both.ms, detail=said)
+            return Finding.of("fail", changes + 1, fact)
     if why := _open_end(recorded, group):
         return unknown(f"{summary}, but {why}")
     return Finding("pass", changes, "; ".join([summary, *map(str, group.at_once)]))
@@ -178,8 +181,8 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     moves = names([" to ".join(each) for each in changes])
     if len(changes) > bound:
         was_hit = changes[0][0] in recorded.settings.get("victims", [])
-        what = "the leader changed" if was_hit else "the leader changed, but the fault hit another server"
-        return Finding("fail", len(changes), f"{what}: {moves}")
+        what = What.LEADER_CHANGED if was_hit else What.BYSTANDER_REPLACED
+        return Finding.of("fail", len(changes), Fact(what, count=len(changes), detail=moves))
     if gaps or not stores:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
     said = f"the leader changed: {moves}" if changes else f"no leader changed ({len(stores)} checked)"
@@ -218,7 +221,7 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     last = [term for term in group.watched if term.server == old.server and term.since <= beside][-1]
     led_ms = milliseconds(last.last - replaced)
     if group.lasts(last) and last.last > successors[0].since:
-        return Finding("fail", None, f"{old.server} still claims to lead, beside its successor")
+        return Finding.of("fail", None, Fact(What.STILL_CLAIMING, server=old.server))
     deadline = replaced + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
     if late := last.after(deadline).writes:  # without a figure, slowness cannot excuse it
         until = milliseconds(late[-1].start - replaced)

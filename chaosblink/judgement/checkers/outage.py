@@ -318,10 +318,9 @@ def configured(recorded: Round, bound: float) -> Finding:
     if ms is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")
     formula = recorded.settings["bounds"][recorded.component].get("formula", "")
-    summary = f"the current settings allow an outage of {ms:g} ms"
     if ms > bound:
-        return Finding("fail", ms, f"{summary}, but {bound:g} ms are promised ({formula})")
-    return Finding("pass", ms, f"{summary} ({formula})")
+        return Finding.of("fail", ms, Fact(What.SETTINGS_TOO_SLOW, ms=ms, limit_ms=bound, detail=formula))
+    return Finding("pass", ms, f"the current settings allow an outage of {ms:g} ms ({formula})")
 
 
 def configured_ms(recorded: Round) -> float | None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from chaosblink.history import PATIENT, STOCK_READS, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, unread
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
 
@@ -22,9 +25,9 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
     lost = {op.id for op in plain} & {each for copy in held for each in (*copy.lost, *copy.lost_plain)}
     distances = (min(max(at - op.end, op.start - at, 0) for at in moments) for op in plain if op.id in lost)
     far = milliseconds(max(distances, default=0))
-    summary = f"{len(lost)} of {len(plain)} plain writes lost" + (f", up to {far:g} ms from the fault" if lost else "")
+    fact = partial(Fact, What.PLAIN_LOST, count=len(lost), of=len(plain), ms=far)
     if far > bound:
-        return Finding("fail", far, f"{summary} (allowed: {bound:g} ms)")
+        return Finding.of("fail", far, fact(limit_ms=bound))
     if gaps := unread(recorded, store, copies):
         return unknown("; ".join(gaps))
-    return Finding("pass", far, summary)
+    return Finding.of("pass", far, fact() if lost else f"0 of {len(plain)} plain writes lost")

@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from chaosblink.history import Event
-from chaosblink.judgement.checkers._sent_load import shortfall
-from chaosblink.judgement.checkers.coverage import _cut_short, coverage, too_thin, without_load
+from chaosblink.judgement.checkers.coverage import _cut_short, _without_load, coverage, too_thin
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
@@ -59,7 +58,7 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     probes = [probe for look in looks if look for probe in look.get("probes", ())]
     missed = list(dict.fromkeys(probe["activity"]["name"] for probe in probes if not probe.get("tolerance_met")))
     if len(missed) > bound:
-        return Finding("fail", len(missed), f"outside its tolerance: {names(missed)}")
+        return Finding.of("fail", len(missed), Fact(What.PROBES_MISSED, ids=missed))
     if journal["status"] != "completed":
         failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
         return unknown(f"the experiment was {journal['status']}" + (f"; failed: {names(failed)}" if failed else ""))
@@ -75,13 +74,13 @@ def residue(recorded: Round, bound: float) -> Finding:
     if left is None:
         return unknown("round.json does not say whether the fault is completely undone")
     if len(left) > bound:
-        return Finding("fail", len(left), f"the fault left behind: {names([str(thing) for thing in left])}")
+        return Finding.of("fail", len(left), Fact(What.RESIDUE, ids=[*map(str, left)]))
     last = [*recorded.faults("healed"), *recorded.faults("residue")]
     if not last:
         return unknown("the end of the fault was not recorded, so it may still be active")
     ended = max(last, key=lambda event: event.at)
     if ended.data["event"] == "residue":
-        return Finding("fail", 1, f"the fault was not completely undone: {ended.data.get('proof') or ended.data}")
+        return Finding.of("fail", 1, Fact(What.NOT_UNDONE, detail=str(ended.data.get("proof") or ended.data)))
     return Finding("pass", len(left), "nothing is left")
 
 
@@ -129,7 +128,8 @@ def _left_behind(recorded: Round) -> Finding | None:
         if not read.complete:
             return unknown(f"{read.instance} was not seen to get the writes of {leaders[0].instance}: {read.why}")
         if missing := acknowledged.difference(read.ids, read.removed):
-            return Finding("fail", None, f"{read.instance} lacks {len(missing)} of {leaders[0].instance}'s writes")
+            fact = Fact(What.FOLLOWER_BEHIND, server=read.instance, other=leaders[0].instance, count=len(missing))
+            return Finding.of("fail", None, fact)
     return None
 
 
@@ -162,8 +162,8 @@ def recording(recorded: Round, bound: float) -> Finding:
         return unknown("round.json names no path of the component under fault")
     recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).recovered_at for path in paths}
     thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
-    if unloaded := without_load(recorded):
-        thin.append(Fact(What.TOO_LITTLE_LOAD, detail=unloaded) if unloaded == shortfall(recorded) else unloaded)
+    if unloaded := _without_load(recorded):
+        thin.append(unloaded)
     thin += _cut_short(recorded)
     shares = [coverage(recorded, path, recovered[path]).issued_share for path in paths]
     missing = round(100 * (1 - min(shares)), 1)

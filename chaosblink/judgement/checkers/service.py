@@ -46,7 +46,7 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     """
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
-    rare = still_failing(recorded)
+    rare = {path: Fact(What.RELAPSES, [path], detail=said) for path, said in still_failing(recorded).items()}
     found = (_down_before(one, begun) or _abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
     worse = [each for each in found if each]
     if len(worse) > bound:

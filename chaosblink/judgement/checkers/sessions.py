@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from chaosblink.history import SESSIONS
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -17,7 +18,7 @@ def check(recorded: Round, bound: float) -> Finding:
         return unknown("there was no login before the fault")
     wrong = [f"{each.id} ({each.reason})" for each in recorded.sessions if each.outcome == "fail"]
     if len(wrong) > bound:
-        return Finding("fail", len(wrong), names(wrong))
+        return Finding.of("fail", len(wrong), Fact(What.WRONG_SESSIONS, count=len(wrong), detail=names(wrong)))
     undecided = [each for each in recorded.sessions if each.outcome == "unknown"]
     if unanswered := [f"{each.id} ({each.reason})" for each in undecided if not each.reason.startswith(OWN_RULE)]:
         return unknown(f"no answer: {names(unanswered)}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from chaosblink.history import STAGE, Event
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
@@ -25,7 +26,8 @@ def stage_hit(recorded: Round, bound: float) -> Finding:
         return unknown(f"no proof that `{event.data['then']}` hit {names(victims)} at the stage {stage}")
     when = f"{event.data['instance']} reached the stage {stage} after {milliseconds(event.at - recorded.hit_at):g} ms"
     why = f"{when}; `{event.data['then']}` hit {names(victims)} {reaction:g} ms later"
-    return Finding("pass" if reaction <= bound else "fail", reaction, why)
+    fact = Fact(What.STAGE_HIT, server=event.data["instance"], ms=reaction, detail=why)
+    return Finding.of("pass" if reaction <= bound else "fail", reaction, fact)
 
 
 def _followed(recorded: Round, stage: Event) -> bool:

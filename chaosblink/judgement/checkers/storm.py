@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import worst
@@ -29,9 +30,9 @@ def storm_redundancy(recorded: Round, bound: float) -> Finding:
         if recovery is None:
             return unknown("no recovery was recorded")
         if not recovery.data["recovered"]:
-            return Finding("fail", None, recovery.data["text"])
+            return Finding.of("fail", None, Fact(What.NOT_RECOVERED, detail=recovery.data["text"]))
         ms = milliseconds(recovery.at - ended)
-        return Finding("fail" if ms > bound else "pass", ms, f"full redundancy after {ms:g} ms")
+        return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.REDUNDANT, ms=ms))
 
     return _each_wave(recorded, judge)
 
@@ -48,9 +49,9 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
             return unknown(f"{IN_A_ROW} successful logins in a row were not recorded")
         failed_since = sum(op.outcome != "ok" for op in logins if op.start > long[-1][-1].start)
         if long[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
-            return Finding("fail", None, "logins did not come back")
+            return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
         ms = 0.0 if long[-1] is series[0] else milliseconds(long[-1][0].end - ended)
-        return Finding("fail" if ms > bound else "pass", ms, f"logins were back after {ms:g} ms")
+        return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
     return _each_wave(recorded, judge)
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from math import inf
 
 from chaosblink.history import TRANSFERS, Operation, Transfer
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
@@ -26,7 +27,8 @@ def check(recorded: Round, bound: float) -> Finding:
     wrong = not_one_by_one([transfer for _, transfer in done], _unsure(recorded, done))
     if len(wrong) > bound:
         reads = [f"{transfer.id} read {_balances(transfer) or 'no account'}" for transfer in wrong]
-        return Finding("fail", len(wrong), f"transfers were not atomic and serializable: {names(reads)}")
+        fact = Fact(What.NOT_SERIALIZABLE, ids=[transfer.id for transfer in wrong], detail=names(reads))
+        return Finding.of("fail", len(wrong), fact)
     return _proven(recorded, done, "each read what the previous one wrote, and the balances added up")
 
 
@@ -40,9 +42,9 @@ def reads_in_order(recorded: Round, bound: float) -> Finding:
         return unknown(str(error))
     if len(wrong) > bound:
         offenders = [_describe_access(access, recorded.hit_at) for access in wrong]
-        return Finding("fail", len(wrong), f"not linearizable (times in ms after the fault): {names(offenders)}")
+        return Finding.of("fail", len(wrong), Fact(What.STALE_READS, count=len(wrong), detail=names(offenders)))
     if bound < 1 and (why := _out_of_turn(done, _unsure(recorded, done))):
-        return Finding("fail", 1, f"not linearizable: {why}")
+        return Finding.of("fail", 1, Fact(What.OUT_OF_TURN, detail=why))
     return _proven(recorded, done, "no stale reads")
 
 

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 from chaosblink.history import CACHE_USE, Event, HistoryError, read_events
 from chaosblink.judgement.checkers.facts import Fact, Wording
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 PAUSE_NS = 2_000_000_000
@@ -14,6 +14,7 @@ PAUSE_NS = 2_000_000_000
 
 
 class _What(Wording):
+    CACHE_UNUSED_BEFORE = "{clients} did not use Redis before the fault, so its loss proves nothing"
     CACHE_UNUSED = "{clients} did not use Redis again until the round ended, {ms} after the fault"
     CACHE_BACK = "every node used Redis before the fault, and again {ms} after it"
 
@@ -30,7 +31,7 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         return unknown("the use of the cache was not recorded both before and after the fault")
     used = {node: _times(looks, node) for node in looks[0].data["nodes"]}
     if idle := [node for node, times in used.items() if not any(t0 - pause <= at <= t0 for at in times)]:
-        return Finding("fail", None, f"{names(idle)} did not use Redis before the fault, so its loss proves nothing")
+        return Finding.of("fail", None, Fact(_What.CACHE_UNUSED_BEFORE, idle))
     if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - pause]:
         waited = milliseconds(looks[-1].at - t0)
         return Finding.of("fail" if waited > bound else "unknown", None, Fact(_What.CACHE_UNUSED, gone, ms=waited))

@@ -15,6 +15,12 @@ from chaosblink.judgement.checkers.rounds import EVENT_READS, HISTORY, T0, TIMEL
 QUEUES = ("high", "normal", "low")
 
 
+class _What(Wording):
+    EVENTS_TWICE = "{count} events took effect more than once ({ids})"
+    EVENTS_OUT_OF_ORDER = "{server}: {count} delivered after a later one ({ids})"
+    EVENTS_LATE = "{count} events {detail} {ms}: {ids}", "{count} events {detail} {ms}"
+
+
 class BothSides(NamedTuple):
     """One list: ids as the store holds them in its order, ids as they were delivered, and duplicates removed there."""
 
@@ -80,7 +86,7 @@ def events_once(recorded: Round, bound: float) -> Finding:
         return unknown("no event was delivered, so nothing is proven")
     twice = [identity for identity, count in counts.items() if count > 1]
     if len(twice) > bound:
-        return Finding("fail", len(twice), f"{len(twice)} events took effect more than once ({names(twice)})")
+        return Finding.of("fail", len(twice), Fact(_What.EVENTS_TWICE, count=len(twice), ids=twice))
     removed = sum(side.removed for side in sides)
     told = f"{len(counts)} events took effect once; {removed} duplicates arrived and were removed"
     return Finding("pass", len(twice), told)
@@ -100,8 +106,8 @@ def events_in_order(recorded: Round, bound: float) -> Finding:
     late = {side.queue: out_of_order(side.written, side.delivered) for side in sides}
     count = sum(map(len, late.values()))
     if count > bound:
-        told = [f"{queue}: {len(ids)} delivered after a later one ({names(ids)})" for queue, ids in late.items() if ids]
-        return Finding("fail", count, "; ".join(told))
+        told = (Fact(_What.EVENTS_OUT_OF_ORDER, server=queue, count=len(ids), ids=ids) for queue, ids in late.items())
+        return Finding.of("fail", count, *(fact for fact in told if fact.count))
     return Finding("pass", count, f"{sum(len(side.delivered) for side in sides)} events in order")
 
 
@@ -120,10 +126,6 @@ def out_of_order(written: list[str], delivered: list[str]) -> list[str]:
 PATH = "eventrelay/persistent"
 LATE = "delivery:"
 """Reasons of operations whose event was written and not seen delivered within the deadline."""
-
-
-class _What(Wording):
-    EVENTS_LATE = "{count} events {detail} {ms}: {ids}", "{count} events {detail} {ms}"
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
-from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, Wording
+from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import TIMELINE, Round
+
+
+class _What(Wording):
+    NOT_INJECTED = "created without the injector: {ids}"
 
 
 @checks(TIMELINE, wrong_data="writes that had to be refused")
@@ -15,7 +20,7 @@ def refused(recorded: Round, bound: float) -> Finding:
         return unknown("it was not recorded whether new pods replaced the victims")
     made = [str(name) for proof in told for name in proof["made"]]
     if len(made) > bound:
-        return Finding("fail", len(made), f"created without the injector: {names(made)}")
+        return Finding.of("fail", len(made), Fact(_What.NOT_INJECTED, ids=made))
     if not all(proof["refused"] for proof in told):
         return unknown("the webhook was not tested: no attempt to create a pod was refused")
     return Finding("pass", len(made), f"refused: {told[0]['refused']}")

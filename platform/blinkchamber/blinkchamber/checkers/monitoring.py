@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from chaosblink.history import METRICS, Event
 from chaosblink.judgement.checkers.facts import Fact, Wording
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 LONGEST_GAP_MS = 20_000
@@ -16,6 +16,11 @@ LONGEST_GAP_MS = 20_000
 
 
 class _What(Wording):
+    NO_ALERT = "the alert {detail} did not reach the receiver"
+    ALERT_REPEATED = "{detail} arrived {count} times"
+    OTHER_ALERTS = "other alerts arrived: {ids}"
+    ALERT_UNRESOLVED = "{detail} was never resolved"
+    METRIC = "{count} samples, the highest {detail}"
     ALERT_LATE = "{detail} arrived after {ms}{allowed}"
 
 
@@ -35,16 +40,16 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
     alerts = [event for event in came if event.data["alert"] == wanted]
     firing = [event for event in alerts if event.data["status"] == "firing"]
     if not firing:
-        return Finding("fail", None, f"the alert {wanted} did not reach the receiver")
+        return Finding.of("fail", None, Fact(_What.NO_ALERT, detail=wanted))
     took = milliseconds(firing[0].at - hit_at)
     others = [f"{event.data['alert']} {event.data['status']}" for event in came if event not in alerts]
-    faults: dict[Fact | str, object] = {
-        f"{wanted} arrived {len(firing)} times": len(firing) > 1,
-        f"other alerts arrived: {names(others)}": others,
-        f"{wanted} was never resolved": alerts[-1].data["status"] != "resolved",
-        Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted): took > bound,
-    }
-    if wrong := [fault for fault, there in faults.items() if there]:
+    faults = [
+        (Fact(_What.ALERT_REPEATED, count=len(firing), detail=wanted), len(firing) > 1),
+        (Fact(_What.OTHER_ALERTS, ids=others), bool(others)),
+        (Fact(_What.ALERT_UNRESOLVED, detail=wanted), alerts[-1].data["status"] != "resolved"),
+        (Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted), took > bound),
+    ]
+    if wrong := [fault for fault, there in faults if there]:
         return Finding.of("fail", took, *wrong)
     return Finding("pass", took, f"{wanted} reached the receiver after {took:g} ms and was resolved")
 
@@ -64,8 +69,8 @@ def metric(recorded: Round, bound: float, expression: str) -> Finding:
     gap = max(later - at for at, later in pairwise([recorded.hit_at, *sampled, read_at]))
     if highest <= bound and milliseconds(gap) > LONGEST_GAP_MS:
         return unknown(f"Prometheus has no value of {expression} for {milliseconds(gap):g} ms after the fault")
-    told = f"{len(values)} samples, the highest {highest:g}"
-    return Finding("pass" if highest <= bound else "fail", highest, told)
+    told = Fact(_What.METRIC, count=len(values), detail=f"{highest:g}")
+    return Finding.of("pass" if highest <= bound else "fail", highest, told)
 
 
 def _told(recorded: Round, kind: str) -> list[Event]:
