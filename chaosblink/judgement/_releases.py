@@ -78,6 +78,18 @@ def facts_in(why: str) -> list[dict[str, Any]]:
     ]
 
 
+def with_flags(stored: Any) -> Any:
+    """Return a summary.json in which each cell has the flags that it once had only as words."""
+    if isinstance(stored, list):
+        return [*map(with_flags, stored)]
+    if not isinstance(stored, dict):
+        return stored
+    if {"measured", "promised", "verdict"} <= stored.keys():
+        shown = stored.get("figure") or stored["measured"]
+        return {"is_measured": shown != "not measured", "is_unlimited": stored.get("limit") == "no limit"} | stored
+    return {key: with_flags(value) for key, value in stored.items()}
+
+
 def says_lost(why: str) -> bool:
     """Return whether a reason without facts says that writes are missing, and not that there are too many."""
     return bool(LOST.search(why))

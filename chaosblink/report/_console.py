@@ -13,9 +13,9 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
+from chaosblink.report._cells.answer import Answer
 from chaosblink.report._overview import view
 from chaosblink.report._overview.fault_row import Fault
-from chaosblink.report.answers import _NO_LIMIT, NOT_MEASURED, Answer
 from chaosblink.report.verdict_view import FAIL, NO_FIGURE, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN
 
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
@@ -51,9 +51,9 @@ def table(faults: Sequence[Fault], width: int) -> Iterator[RenderableType]:
 def _cell(answer: Answer) -> Text:
     """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well."""
     figure, limit = answer.figure or answer.measured, answer.figures.get("promised")
-    if figure == NOT_MEASURED:
+    if not answer.is_measured:
         figure = "?" if answer.verdict in (UNKNOWN, FAIL) else NO_FIGURE
-    elif answer.limit == _NO_LIMIT:
+    elif answer.is_unlimited:
         return Text(f"{figure}, {answer.limit}", "bold yellow")
     elif answer.limit:
         beyond = not limit or (answer.figures.get("judged", answer.figures.get("worst")) or 0) > limit

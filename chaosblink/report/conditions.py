@@ -47,6 +47,10 @@ def _tested(facts: dict[str, Any]) -> str:
     return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
 
 
+def _commit(run: Run) -> str:
+    return text(run.facts.get("commit"))[:40]
+
+
 def left_behind(run: Run) -> list[str]:
     """Return what the run wrote into the user's systems and could not remove, each with the next step."""
     if not (run.folder / LEFT_BEHIND).exists():

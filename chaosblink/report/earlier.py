@@ -22,7 +22,7 @@ from chaosblink.judgement.verdicts import judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report._overview import stated_load
 from chaosblink.report.circumstances import NOT_WORSE, Failure
-from chaosblink.report.conditions import _recorded_rates, load, pairs, text
+from chaosblink.report.conditions import _commit, _recorded_rates, load, logins_through, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
@@ -39,15 +39,22 @@ _FIRST = "first.json"
 def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
-    sampled = {promise.id for promise in promises.of_run(run.folder) if checker(promise.checker).sampled}
-    every = [*promises.of_run(run.folder), *promises.replaced(run.folder)]
-    on_data = {promise.id for promise in every if about_data(promise.checker)}
+    return replace(_take(run, verdicts, experiments, faults), verdict=summary.verdict)
+
+
+def _take(
+    run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], faults: dict[str, Fault]
+) -> Snapshot:
+    """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
+    used = promises.of_run(run.folder)
+    sampled = {promise.id for promise in used if checker(promise.checker).sampled}
+    on_data = {promise.id for promise in (*used, *promises.replaced(run.folder)) if about_data(promise.checker)}
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
         seed=text(run.facts.get("seed")),
         target=run.target,
-        commit=summary.commit,
+        commit=_commit(run),
         versions=dict(pairs(run.facts.get("versions"))),
         values={name: value for name, value in pairs(run.facts.get("values")) if value != text(None)},
         live_settings=_live_settings(run, experiments),
@@ -58,10 +65,9 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
             for row in verdicts
             if word_of(row) != NOT_RUN
         },
-        verdict=summary.verdict,
-        logins_through=summary.logins_through,
+        logins_through=logins_through(run),
         rates=load(run),
-        subject=summary.subject,
+        subject=str(run.facts.get("subject") or ""),
         offered=stated_load.lowest(_recorded_rates(run)),
         capacity=_median(each.get("capacity") for each in _recorded_rates(run)),
         rules=_rules(experiments),

@@ -8,8 +8,9 @@ from dataclasses import dataclass, field, replace
 
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
 from chaosblink.history import OWN_PATH, store_of
-from chaosblink.report.answers import seconds
-from chaosblink.report.downtime import EACH, Away, Downtime
+from chaosblink.judgement._impact.downtime import EACH, Away, Downtime
+from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import BRIEF_MS, Course
 from chaosblink.report.verdict_view import class_of
 
@@ -42,7 +43,7 @@ class Spent:
         return self.end_ms - self.start_ms
 
 
-def explained(downtime: Downtime) -> tuple[str, list[Spent]]:
+def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[Spent]]:
     """Return the sentence about the worst round, and its stages; nothing if writes never stopped."""
     away = downtime.worst
     if away is None or not away.ms or away.round.maintenance:
@@ -63,7 +64,7 @@ def explained(downtime: Downtime) -> tuple[str, list[Spent]]:
     return " ".join(said), stages
 
 
-def _total(away: Away) -> str:
+def _total(away: Away[RoundFigures]) -> str:
     return f"{'' if away.complete else 'Over '}{seconds(away.ms)} without writes"
 
 
@@ -71,7 +72,7 @@ def _names(settings: list[str]) -> str:
     return f" ({', '.join(f'`{name}`' for name in settings)})" if settings else ""
 
 
-def _divided(away: Away, stages: list[Spent], mark: str = " (unexplained)") -> str:
+def _divided(away: Away[RoundFigures], stages: list[Spent], mark: str = " (unexplained)") -> str:
     """Word each stage. Their sums are rounded, so that the parts add up to the total."""
     parts, so_far, shown = [], 0.0, 0.0
     for each in stages:
@@ -83,8 +84,11 @@ def _divided(away: Away, stages: list[Spent], mark: str = " (unexplained)") -> s
     return f"{_total(away)}: {', then '.join(parts)}."
 
 
-def _stages(away: Away) -> list[Spent]:
-    """Divide the first outage at the moments that the round has recorded, and add the later ones."""
+def _stages(away: Away[RoundFigures]) -> list[Spent]:
+    """Divide the first outage at the moments that the round has recorded, and add the later ones.
+
+    Each stage begins as unexplained, except the fault itself and the recovery from it.
+    """
     outage, found = away.outage, list[Spent]()
     start, back = outage.spans[0] if outage.ms == 0 else (0.0, outage.at_least_ms)
     never = outage.ms is None
@@ -94,16 +98,16 @@ def _stages(away: Away) -> list[Spent]:
             continue
         end = min(at, back)
         if end - start >= SHORTEST_MS:
-            found.append(Spent(stage, start, end, words))
+            found.append(Spent(stage, start, end, words, unexplained=stage != FAULT))
             start = end
     if back - start >= SHORTEST_MS or not found:
-        found.append(Spent(OTHER, start, back, _rest(away, found)))
+        found.append(_rest(away, found, start, back))
     else:
         found[-1] = replace(found[-1], end_ms=back)
     return found + _later(away, back, later)
 
 
-def _later(away: Away, back: float, later: float) -> list[Spent]:
+def _later(away: Away[RoundFigures], back: float, later: float) -> list[Spent]:
     """Divide the ms of `later` interruptions, which follow `back`. One may have lasted until our undo."""
     outage, found = away.outage, []
     undone = away.round.course.undone_ms or 0.0
@@ -118,11 +122,11 @@ def _later(away: Away, back: float, later: float) -> list[Spent]:
             back, later = back + rest, later - rest
     if later >= 1:  # the logs of the longest one are the place to look
         start = max(others, key=lambda span: span[1] - span[0])[0] if others else back
-        found.append(Spent(OTHER, start, start + later, "in later interruptions"))
+        found.append(Spent(OTHER, start, start + later, "in later interruptions", unexplained=True))
     return found
 
 
-def _moments(away: Away, back_ms: float) -> list[tuple[str, float | None, str]]:
+def _moments(away: Away[RoundFigures], back_ms: float) -> list[tuple[str, float | None, str]]:
     """Return each stage with its end and its words, in their order."""
     course, path = away.round.course, away.outage.path
     is_own = path.startswith(OWN_PATH)
@@ -146,11 +150,16 @@ def _moments(away: Away, back_ms: float) -> list[tuple[str, float | None, str]]:
     ]
 
 
-def _rest(away: Away, before: list[Spent]) -> str:
+def _rest(away: Away[RoundFigures], before: list[Spent], start_ms: float, end_ms: float) -> Spent:
+    """Return the part of the first outage after the last recorded moment."""
     if away.outage.ms is None:
         no_leader = away.round.course.leader_was_hit and not before
-        return "in which no server took over" if no_leader else "in which writes did not return"
-    return _RETURNING if before and before[-1].stage == FAULT else "until writes succeeded again"
+        words = "in which no server took over" if no_leader else "in which writes did not return"
+    elif before and before[-1].stage == FAULT:
+        return Spent(OTHER, start_ms, end_ms, _RETURNING)
+    else:
+        words = "until writes succeeded again"
+    return Spent(OTHER, start_ms, end_ms, words, unexplained=True)
 
 
 def _waits(course: Course, stage: str) -> list[Wait]:
@@ -166,16 +175,14 @@ def _outlasting(spent: Spent, course: Course) -> Wait | None:
 
 
 def _with_cause(spent: Spent, course: Course) -> Spent:
-    """Add the wait that accounts for a stage, or else mark it as unexplained unless it is brief."""
-    for wait in _waits(course, spent.stage):
-        if _applies(wait, spent, course) and wait.accounts_for(spent.start_ms, spent.end_ms):
-            return replace(spent, cause=wait.says, settings=list(wait.settings), limit=wait.limit)
-    if wait_ahead := _outlasting(spent, course):
-        return replace(spent, cause=wait_ahead.says, settings=list(wait_ahead.settings), limit=wait_ahead.limit)
-    if course.traits.freezes and course.restarted and spent.end_ms <= (course.undone_ms or 0):
-        return spent  # the freeze itself
+    """Add the wait that accounts for a stage, if any does. A brief stage needs no cause."""
+    possible = (wait for wait in _waits(course, spent.stage) if _applies(wait, spent, course))
+    wait = next((each for each in possible if each.accounts_for(spent.start_ms, spent.end_ms)), None)
+    if wait := wait or _outlasting(spent, course):
+        return replace(spent, cause=wait.says, settings=list(wait.settings), limit=wait.limit, unexplained=False)
+    is_the_freeze = course.traits.freezes and course.restarted and spent.end_ms <= (course.undone_ms or 0)
     usual_ms = WORK_MS if course.planned and spent.stage == LEADER else BRIEF_MS
-    return replace(spent, unexplained=spent.stage != FAULT and spent.ms >= usual_ms and spent.words != _RETURNING)
+    return replace(spent, unexplained=False) if is_the_freeze or spent.ms < usual_ms else spent
 
 
 def _applies(wait: Wait, spent: Spent, course: Course) -> bool:

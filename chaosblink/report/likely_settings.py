@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.facts import What
-from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, _facts, class_of, word_of
 

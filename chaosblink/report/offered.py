@@ -3,51 +3,19 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable
 from statistics import fmean
 
-from chaosblink.history import LOCUST, OWN_PATH, Arrival
+from chaosblink.history import LOCUST, OWN_PATH
+from chaosblink.judgement._impact.served import DELAYED as DELAYED
+from chaosblink.judgement._impact.served import people as people
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
-from chaosblink.judgement.checkers.people import _FATES, _down
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import Figure, Look, chart
 from chaosblink.report.chart_round import Window, binned, lines
 
-DELAYED = "delayed"
 BIN_S = 2
 _LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}
-
-
-def people(recorded: Round) -> Counter[str]:
-    """Count a round's people by outcome, from its fault on. The time before it also belongs to the previous round."""
-    return Counter(_outcome(each) for each in recorded.arrivals if each.end > recorded.hit_at)
-
-
-@dataclass(frozen=True, slots=True)
-class _LockedOut:
-    """The visits (due, end) of the people who never got in, before and after a round's fault."""
-
-    before: frozenset[tuple[int, int]] = frozenset()
-    after: frozenset[tuple[int, int]] = frozenset()
-    down_ms: float = 0.0
-    """For how long an outage of logins excused them."""
-
-
-def _locked_out(recorded: Round) -> _LockedOut:
-    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in _FATES)
-    after = frozenset(visit for visit in visits if visit[1] > recorded.hit_at)
-    return _LockedOut(visits - after, after, sum(end - start for start, end in _down(recorded)) / 1e6 if after else 0)
-
-
-def _before_faults(rounds: Sequence[_LockedOut]) -> int:
-    """Count the people who never got in before a fault, except those that the previous round has counted."""
-    return len({visit for one in rounds for visit in one.before}.difference(*(one.after for one in rounds)))
-
-
-def _outcome(person: Arrival) -> str:
-    waited = person.tries > 1 or person.end - person.due > REQUEST_LIMIT_MS * 1e6
-    return DELAYED if person.outcome == "in" and waited else person.outcome
 
 
 def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:

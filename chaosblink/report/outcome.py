@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaosblink.judgement import _outcome_rules
+from chaosblink.judgement._impact.rulings import AMISS
+from chaosblink.judgement._impact.rulings import key as key
 from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.own_tests import TESTS
@@ -22,7 +24,6 @@ from chaosblink.report._deciding.suggestions import Suggestion
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known, _counts_clients, _harm
 from chaosblink.report.verdict_view import (
-    AMISS,
     FAIL,
     NOT_RUN,
     NOT_TIMED,
@@ -31,7 +32,6 @@ from chaosblink.report.verdict_view import (
     WORDS,
     Row,
     _is_conformance,
-    _key,
     counted,
     counts,
     word_of,
@@ -40,7 +40,6 @@ from chaosblink.signoff.signature import Waiver
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = _outcome_rules.BROKEN, _outcome_rules.NOT_POSSIBLE, _outcome_rules.INTERRUPTED
 JUDGED = "run-is-judged"
-key = _key
 _KINDS = ("promises", "conformance tests", "failover tests")
 """What the headline counts separately."""
 _EXCUSES = {
@@ -168,11 +167,8 @@ def _sentence(facts: Facts, decision: Decision) -> str:
     elif decision.too_slow:
         said += "; the machine was too slow for this platform"
     elif decision.word == "INCONCLUSIVE" and FAILING.intersection(decision.rules):
-        said += (
-            ", and a time is above its ceiling"
-            if facts.known.above_ceiling
-            else "; a strict run must time every promise"
-        )
+        is_above = bool(facts.known.above_ceiling)
+        said += ", and a time is above its ceiling" if is_above else "; a strict run must time every promise"
     if facts.known.covered:
         said += f"; {counted(len(facts.known.covered), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in facts.failures if each.id != JUDGED]:

@@ -21,14 +21,14 @@ from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report import comparison_view, conditions, first_page, served
-from chaosblink.report.downtime import downtimes
-from chaosblink.report.earlier import Earlier, comparison_of, take
+from chaosblink.report._judged_run import JudgedRun, judged_run
+from chaosblink.report.earlier import Earlier, _take, comparison_of
 from chaosblink.report.experiment_view import experiment_view
-from chaosblink.report.figures import ExperimentFigures, measure_run, measured_in_passing
+from chaosblink.report.figures import measure_run, measured_in_passing
 from chaosblink.report.junit import junit
 from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.strip import strip
-from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
+from chaosblink.report.summary import FILE, _summary, alike, headline, read, reasons, write
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, Row, amount, anchor, folds, read_rows, unbroken
 from chaosblink.signoff import snapshot, trend
@@ -50,7 +50,7 @@ def publish(run: Path, earlier: Earlier | None = None) -> Path:
     """
     check_unsigned(run)
     with _rare_collections():
-        recorded = measured_in_passing(read_run(run))
+        recorded = measured_in_passing(read_run(run))  # so that each round is read only once
         write_verdicts(run, recorded)
         return _render(recorded, earlier)
 
@@ -113,32 +113,43 @@ def render(run: Path, earlier: Earlier | None = None, decision: Decision | None 
 
 
 def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:
-    missing = [*run.problems.values()]
-    verdicts = read_rows(run.folder, missing)
+    folder, missing = run.folder, [*run.problems.values()]
+
+    # 1. Gather the judgement's result.
+    verdicts = read_rows(folder, missing)
     run, experiments = measure_run(run)
-    summary = summarise(run, verdicts, experiments)
-    own = take(run, verdicts, experiments, summary)
-    earlier = earlier and earlier._for(run.folder, own)
-    if earlier and earlier.baseline:
-        earlier.judge(run.folder, own)
-        summary = summarise(run, verdicts, experiments)
-        own = replace(own, verdict=summary.verdict)
-    outcome = decide(run.folder, verdicts or None)  # without verdicts, it finds out why
-    junit(run.folder, outcome)
-    snapshot.write(run.folder / snapshot.FIGURES, own)
+    judged = judged_run(run, verdicts, experiments)
+
+    # 2. Compare it with a named baseline, which may fail the run.
+    own = _take(run, verdicts, experiments, judged.faults)
     if earlier:
-        earlier.attach(run.folder, own)
-    runs = trend.until(trend.entry(own), trend.read(run.folder / trend.TREND))
-    trend.write(run.folder / trend.TREND, runs)
-    if compared := comparison_of(run.folder, own):
+        earlier = earlier._for(folder, own)
+        earlier.judge(folder, own)
+
+    # 3. Decide the outcome. Nothing below changes it.
+    outcome = decide(folder, verdicts or None)  # without verdicts, it finds out why
+    own = replace(own, verdict=outcome.word)
+
+    # 4. Write what CI and later runs read.
+    junit(folder, outcome)
+    snapshot.write(folder / snapshot.FIGURES, own)
+    if earlier:
+        earlier.attach(folder, own)
+    runs = trend.until(trend.entry(own), trend.read(folder / trend.TREND))
+    trend.write(folder / trend.TREND, runs)
+
+    # 5. Write what people read.
+    summary = _summary(judged, outcome)
+    if compared := comparison_of(folder, own):
         summary = replace(summary, comparison=comparison_view.sentence(compared))
-    write(summary, run.folder)
-    text_files.write_text(run.folder / "summary.md", "\n".join(markdown(summary)) + "\n")
-    values = _details(run, verdicts, experiments, outcome) | {"summary": summary, "headline": headline(summary)}
+    write(summary, folder)
+    text_files.write_text(folder / "summary.md", "\n".join(markdown(summary)) + "\n")
     return write_page(
-        run.folder,
+        folder,
         "report.html.j2",
-        **values,
+        **_details(judged, outcome),
+        summary=summary,
+        headline=headline(summary),
         missing=missing,
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
         compared=compared,
@@ -150,10 +161,10 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     )
 
 
-def _details(run: Run, verdicts: list[Row], experiments: list[ExperimentFigures], outcome: Outcome) -> Row:
+def _details(judged: JudgedRun, outcome: Outcome) -> Row:
     """Return what the page shows besides the summary and earlier runs."""
+    run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
     blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
-    promised = with_promises(run, verdicts)
     return {
         "folder": run.folder.resolve().name,
         "platform": str(run.facts.get("platform") or "the platform"),
@@ -167,7 +178,7 @@ def _details(run: Run, verdicts: list[Row], experiments: list[ExperimentFigures]
         "conditions": conditions.tables(run),
         "commands": conditions.commands(run),
         "suggestions": outcome.suggestions,
-        "strips": {each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
+        "strips": {name: strip(impact.downtime) for name, impact in judged.impacts.items()},
     }
 
 

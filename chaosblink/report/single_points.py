@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import zip_longest
 
-from chaosblink.report.downtime import Judged
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.report.figures import ExperimentFigures
 from chaosblink.report.verdict_view import NOT_TIMED, title, word_of
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from chaosblink.report.answers import seconds
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Away, Downtime
+from chaosblink.judgement._impact.downtime import AFTER_HEAL, EACH, Away, Downtime
+from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.report.figures import RoundFigures
 
 BOUND_AT, END_AT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""
@@ -37,7 +38,7 @@ class Strip:
     """The same in words, for screen readers."""
 
 
-def strip(downtime: Downtime) -> Strip | None:
+def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
     """Return the strip of the worst round; None if no writer was measured.
 
     Where each interruption has a bound of its own, the strip shows only the longest.
@@ -79,7 +80,9 @@ def strip(downtime: Downtime) -> Strip | None:
     )
 
 
-def _limits(downtime: Downtime, worst: Away, spans: list[tuple[float, float]]) -> tuple[float | None, float | None]:
+def _limits(
+    downtime: Downtime[RoundFigures], worst: Away[RoundFigures], spans: list[tuple[float, float]]
+) -> tuple[float | None, float | None]:
     """Return when the bound runs out and, if it counts from there, when the fault ended."""
     bound_ms, recorded = downtime.bound, worst.round.recorded
     if downtime.checker != AFTER_HEAL:  # time in which writes succeed does not count against the bound

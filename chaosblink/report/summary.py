@@ -13,20 +13,21 @@ from pathlib import Path
 import msgspec
 
 from chaosblink import text_files, version
-from chaosblink.judgement import promises
+from chaosblink.judgement import _releases
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import conditions
 from chaosblink.report._findings.broken import Broken as Broken
 from chaosblink.report._findings.broken import _broken, _is_skipped_test
 from chaosblink.report._findings.broken import alike as alike
 from chaosblink.report._findings.broken import reasons as reasons
+from chaosblink.report._judged_run import JudgedRun, judged_run
+from chaosblink.report._judged_run import with_promises as with_promises
 from chaosblink.report._overview import scope, stated_load
 from chaosblink.report._overview.fault_row import Fault as Fault
-from chaosblink.report._overview.fault_row import _fault, _lost_data
+from chaosblink.report._overview.fault_row import _lost_data
 from chaosblink.report._overview.scope import Scope
-from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import ExperimentFigures
-from chaosblink.report.outcome import decide
+from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.single_points import SinglePoints, single_points
 from chaosblink.report.verdict_view import (
     NOT_RUN,
@@ -100,26 +101,28 @@ class Summary:
 
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
     """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
-    left_out = run.plan.get("not_run") or {}
-    judged, words = decide(run.folder, verdicts), [*map(word_of, verdicts)]
-    promised = with_promises(run, verdicts)
-    faults = [_fault(run, experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
-    titles = {fault.experiment: fault.title for fault in faults}
+    return _summary(judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
+
+
+def _summary(judged: JudgedRun, outcome: Outcome) -> Summary:
+    run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
+    left_out, words = run.plan.get("not_run") or {}, [*map(word_of, verdicts)]
+    titles = {each.name: each.title for each in experiments}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
     return Summary(
-        verdict=judged.word,
-        sentence=judged.sentence,
+        verdict=outcome.word,
+        sentence=outcome.sentence,
         kept=words.count(PASS),
         promises=len(verdicts) - words.count(NOT_RUN),
         rounds=len(every),
         disturbed=sum(bool(one.disturbed) for one in every),
         duration=conditions.duration(run),
         target=conditions.text(run.facts.get("target")),
-        commit=conditions.text(run.facts.get("commit"))[:40],
+        commit=conditions._commit(run),
         subject=str(run.facts.get("subject") or ""),
         when=conditions.moment(run.facts.get("wall")),
-        faults=sorted(faults, key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
-        broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
+        faults=sorted(judged.faults.values(), key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
+        broken=_broken(verdict for verdict in outcome.rows if verdict.get("experiment") not in titles),
         not_run=_not_run([row for row in verdicts if not _does_not_apply(row)], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
@@ -129,23 +132,13 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
-        advice=conditions.advice(run, verdicts) if judged.word == "INCONCLUSIVE" else "",
-        exit_code=judged.code,
-        notes=judged.notes,
+        advice=conditions.advice(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
+        exit_code=outcome.code,
+        notes=outcome.notes,
         skipped_tests=_skipped_tests(verdicts),
         scope=scope.of(run, [one.recorded for one in every]),
-        single_points=single_points(promised, experiments),
+        single_points=single_points(judged.promised, experiments),
     )
-
-
-def with_promises(run: Run, verdicts: list[Row]) -> dict[str, list[Judged]]:
-    """Return each experiment's verdicts together with their promises."""
-    known = {promise.id: promise for promise in (*promises.for_own_experiments(), *promises.of_run(run.folder))}
-    found: dict[str, list[Judged]] = {}
-    for verdict in verdicts:
-        if verdict.get("promise") in known:
-            found.setdefault(str(verdict.get("experiment")), []).append((verdict, known[verdict["promise"]]))
-    return found
 
 
 def headline(summary: Summary) -> list[str]:
@@ -168,7 +161,7 @@ def all_reasons(summary: Summary) -> list[tuple[Broken, int]]:
 
 def read(run: Path) -> Summary:
     """Read the summary that was written into the run folder."""
-    return msgspec.convert(text_files.read_json(run / FILE), Summary)
+    return msgspec.convert(_releases.with_flags(text_files.read_json(run / FILE)), Summary)
 
 
 def _skipped_tests(verdicts: list[Row]) -> dict[str, list[str]]:

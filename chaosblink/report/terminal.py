@@ -16,13 +16,14 @@ from rich.table import Column
 from rich.text import Text
 
 from chaosblink.environment import MAILBOX
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report import _console
+from chaosblink.report._cells.answer import Answer
 from chaosblink.report._console import RunBar
 from chaosblink.report._findings.broken import _urgency, reasons
 from chaosblink.report._findings.diagnosis import Diagnosis
 from chaosblink.report._overview import view
-from chaosblink.report.answers import Answer, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 from chaosblink.terminal import is_verbose
@@ -145,7 +146,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     if summary.faults:
         console.print("", *_console.table(summary.faults, console.width))
     for fault in summary.faults:
-        if notes := [*view.warnings(fault), *map(view.Note, _details(fault))]:
+        if notes := [*view.warnings(fault), *_details(fault)]:
             console.print(Text(f"\n{fault.title}:", "bold"))
             console.print(*(indented(Text(text, COLOURS.get(look, "")), 2) for text, look in notes))
     notes = [view.Note(summary.comparison), *view.below(summary)]
@@ -160,12 +161,12 @@ def _print_notes(notes: Iterable[view.Note], console: Console) -> None:
         )
 
 
-def _details(fault: Fault) -> list[str]:
+def _details(fault: Fault) -> list[view.Note]:
     """Return what the page folds away, as far as it is asked for or no diagnosis explains the fault."""
     if is_verbose():
         return view.details(fault, in_full=True)
     if fault.verdict in (FAIL, UNKNOWN):
-        return fault.stages if fault.diagnoses else view.story(fault)
+        return [*map(view.Note, fault.stages)] if fault.diagnoses else view.story(fault)
     puzzling = any(each.unexplained and each.ms >= _PUZZLING_MS for each in fault.spent)
     return view.story(fault)[:2] if puzzling or fault.writes.verdict == NOT_TIMED else []
 
@@ -265,7 +266,7 @@ def _markdown_table(faults: Sequence[Fault]) -> Iterator[str]:
         for position, line in enumerate(view.lines(fault)):
             notes = [*line.remarks, *(note.text for note in view.warnings(fault) if not position)]
             first = plain(line.title) + "".join(f"<br><sub>{plain(note)}</sub>" for note in notes)
-            if not position and (details := "<br>".join(map(plain, view.details(fault)))):
+            if not position and (details := "<br>".join(plain(text) for text, _ in view.details(fault))):
                 first += f"<details><summary>Details</summary>{details}</details>"
             cells = (_markdown_cell(line.cells[name]) if name in line.cells else "" for name in shown)
             yield f"| {SYMBOLS[line.verdict]} | {' | '.join([first, *cells])} |"

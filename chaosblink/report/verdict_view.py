@@ -14,6 +14,14 @@ from chaosblink import yaml_files
 from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import _releases, kinds
+from chaosblink.judgement._impact.rulings import AMISS
+from chaosblink.judgement._impact.rulings import FAIL as FAIL
+from chaosblink.judgement._impact.rulings import NOT_RUN as NOT_RUN
+from chaosblink.judgement._impact.rulings import NOT_TIMED as NOT_TIMED
+from chaosblink.judgement._impact.rulings import ORDER as ORDER
+from chaosblink.judgement._impact.rulings import PASS as PASS
+from chaosblink.judgement._impact.rulings import UNKNOWN as UNKNOWN
+from chaosblink.judgement._impact.rulings import word_of as word_of
 from chaosblink.judgement.checkers.facts import What, is_about
 from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
@@ -22,10 +30,6 @@ from chaosblink.report.canvas import is_number
 
 Row = dict[str, Any]
 
-PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED = "pass", "fail", "unknown", "not run", "not timed"
-ORDER = (FAIL, UNKNOWN, NOT_TIMED, PASS, NOT_RUN)
-"""Most important first."""
-AMISS = (FAIL, UNKNOWN, NOT_TIMED)
 SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~"}
 WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """The whole run's verdict as that of a promise."""
@@ -69,17 +73,6 @@ def class_of(component: str) -> type[Server]:
 def counted(count: float, noun: str) -> str:
     """Return `1 round` or `3 rounds`."""
     return f"1 {noun}" if count == 1 else f"{count:,.0f} {noun}s"
-
-
-def word_of(verdict: Row) -> str:
-    """Return the verdict's word; any other word is unknown."""
-    word = str(verdict.get("verdict", ""))
-    return word if word in SYMBOLS else UNKNOWN
-
-
-def _key(verdict: Row) -> str:
-    """Return `experiment/promise`."""
-    return f"{verdict.get('experiment')}/{verdict.get('promise')}"
 
 
 def _is_conformance(verdict: Row) -> bool:

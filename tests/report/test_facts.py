@@ -177,7 +177,7 @@ def test_a_kept_row_quotes_no_log(run, verdict, quotes):
     fault = replace(FAULT, verdict=verdict, clues=["CONFIG REWRITE executed"])
     for shown in (markdown(replace(summary.read(run), faults=[fault])), printed(verdict=verdict, clues=fault.clues)):
         assert ("CONFIG REWRITE" in " ".join(shown)) == quotes
-    assert view.details(fault, in_full=True) == fault.clues
+    assert [note.text for note in view.details(fault, in_full=True)] == fault.clues
 
 
 def test_a_time_without_a_limit_says_so():

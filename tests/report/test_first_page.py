@@ -17,7 +17,7 @@ from chaosblink.judgement.promises import load
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.report import conditions, first_page, summary
 from chaosblink.report.answers import logins, writes
-from chaosblink.report.downtime import downtimes
+from chaosblink.report.downtime import TIMED, about_writes, downtimes
 from chaosblink.report.explanation import explained
 from chaosblink.report.figures import figures
 from chaosblink.report.outcome import tally
@@ -271,3 +271,10 @@ def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
     assert figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}
     broken = {"component": "abacus", "experiment": "x", "verdict": "fail"}
     assert folds([broken], {"x": "It dies"})[0]["name"] == "Abacus"
+
+
+@pytest.mark.parametrize("word", ["fail", "unknown", "not timed"])
+def test_no_cell_is_better_than_a_promise_that_it_rests_on(word):
+    rounds = [round_without_writes((0, 0.5))]
+    for promise in (each for each in PROMISES.values() if each.checker in TIMED and about_writes(each)):
+        assert writes([judged(promise.id, word, 500)], rounds).verdict == word, promise.id

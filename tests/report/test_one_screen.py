@@ -32,7 +32,7 @@ def shown(run, tmp_path, monkeypatch, capsys):
 
     def show(faults):
         changed = replace(summary.read(run), faults=faults)
-        monkeypatch.setattr("chaosblink.report.publish.summarise", lambda *_: changed)
+        monkeypatch.setattr("chaosblink.report.publish._summary", lambda *_: changed)
         print_summary(changed)
         page = render(mirror(run, tmp_path))
         first = read(page).text.partition("Signature")[0]

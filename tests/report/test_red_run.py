@@ -5,8 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.judgement._impact.rulings import ruling
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
 from chaosblink.report import answers
+from chaosblink.report._cells.data import with_loss
 from chaosblink.report._console import RunBar
 from chaosblink.report._findings.diagnosis import diagnose
 from chaosblink.report.answers import Answer
@@ -110,7 +112,8 @@ def test_the_row_has_the_figure_that_broke_its_limit():
 
 def test_an_accepted_loss_says_what_was_allowed():
     lost = Answer("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
-    lost = answers._with_loss(lost, {"bound": 4000, "unit": "ms after the fault"})
+    row, promise = failed("bounded_loss", bound=4000)
+    lost = with_loss(lost, 70, ruling((row | {"verdict": "pass", "unit": "ms after the fault"}, promise)))
     assert printed(data=lost)[-1] == "    70 lost; allowed: only within 4 s after the fault"
 
 

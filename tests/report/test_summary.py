@@ -51,14 +51,14 @@ def test_writes_without_a_recording_are_not_called_measured() -> None:
     assert (found.measured, found.promised, found.verdict) == ("not measured", "8 s", "unknown")
 
 
-def test_late_logins_do_not_make_writes_late(tmp_path: Path) -> None:
-    """A promise about both has the time of the later recovery."""
+def test_late_logins_break_a_shared_promise_but_leave_the_writes_their_own_time(tmp_path: Path) -> None:
     run = build(tmp_path, ["postgresql-primary-kill"], 1, broken="slow-logins")
     [experiment] = read_run(run).experiments
     about = replace(PROMISES["postgresql-switchover-writes-back"], bound=12_000)
     both = verdict(about.id, [13_100.0], "fail")[0] | {"bound": 12_000}
     found = writes([(both, about)], measure(experiment).rounds)
-    assert found.verdict == "pass"
+    assert found.verdict == "fail"
+    assert found.remarks == ["writes were back in time, but their promise also covers logins"]
     assert 4_000 < (found.figures["worst"] or 0) < 8_000
 
 

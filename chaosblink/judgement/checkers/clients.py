@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any
 
@@ -42,6 +42,8 @@ class Client:
     pause_ms: float = 0.0
     arrives: bool = False
     """Whether its users keep arriving while earlier ones wait."""
+    _outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What `outage_of` has found, by the time from which it counts."""
 
     @property
     def is_prober(self) -> bool:

@@ -159,8 +159,11 @@ def _with_service(found: Outage, after: list[Operation], away: list[Span], t0: i
 
 
 def outage_of(client: Client, t0: int) -> Outage:
-    """Measure the outage of any client after `t0` (ns)."""
-    return outage(client.operations, t0, client.path) if client.is_prober else _of_waiting(client, t0)
+    """Measure the outage of any client after `t0` (ns). Every checker and the report get the same result."""
+    known: dict[int, Outage] = client._outages
+    if t0 not in known:
+        known[t0] = outage(client.operations, t0, client.path) if client.is_prober else _of_waiting(client, t0)
+    return known[t0]
 
 
 def _of_waiting(client: Client, t0: int) -> Outage:

@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
 
+from chaosblink.judgement._impact.rulings import AMISS, key
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import AMISS, FAIL, UNKNOWN, Row, _follows_promises, _key, amount, word_of
+from chaosblink.report.verdict_view import FAIL, UNKNOWN, Row, _follows_promises, amount, word_of
 from chaosblink.signoff.signature import Waiver
 
 
@@ -30,11 +31,11 @@ def match(rows: list[Row], entries: list[Known], checkers: Mapping[str, str]) ->
     for row in (row for row in rows if word_of(row) in AMISS):
         listed = about(row, entries) if may_be_known(row, checkers) else []
         if within_ceiling := [entry for entry in listed if not entry.excess(row)]:
-            covered[_key(row)] = _waiver(row, max(within_ceiling, key=lambda entry: entry.until))
+            covered[key(row)] = _waiver(row, max(within_ceiling, key=lambda entry: entry.until))
         else:
-            uncovered.add(_key(row))
+            uncovered.add(key(row))
             if listed and _can_exceed(row):
-                above_ceiling[_key(row)] = listed[-1].excess(row)
+                above_ceiling[key(row)] = listed[-1].excess(row)
     # A run that is judged by other promises may have two rows of one name. Both must be covered.
     return Matches({name: waiver for name, waiver in covered.items() if name not in uncovered}, above_ceiling)
 
@@ -42,7 +43,7 @@ def match(rows: list[Row], entries: list[Known], checkers: Mapping[str, str]) ->
 def about(row: Row, entries: list[Known]) -> list[Known]:
     """Return the entries about a row. If one has a ceiling, those without do not count."""
     word = UNKNOWN if word_of(row) == UNKNOWN else FAIL
-    found = [each for each in entries if each.verdict == word and any(one.covers(_key(row)) for one in each.waivers)]
+    found = [each for each in entries if each.verdict == word and any(one.covers(key(row)) for one in each.waivers)]
     return [each for each in found if each.ceiling is not None] or found
 
 
@@ -63,7 +64,7 @@ def expired(entries: list[Known], day: date) -> Iterator[Failure]:
 
 def _waiver(row: Row, entry: Known) -> Waiver:
     ceiling = "" if entry.ceiling is None else amount(entry.limit(row), entry._unit(row))
-    return replace(entry.waivers[0], promise=_key(row), ceiling=ceiling)
+    return replace(entry.waivers[0], promise=key(row), ceiling=ceiling)
 
 
 def _can_exceed(row: Row) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.judgement import promises, reruns
+from chaosblink.judgement._impact.rulings import key
 from chaosblink.judgement._outcome_rules import Case, RunFailure
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
@@ -21,7 +22,7 @@ from chaosblink.report import circumstances
 from chaosblink.report._deciding import known_failures
 from chaosblink.report.circumstances import ENDS, Circumstances, Failure
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, Row, _follows_promises, _key, read_rows, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_TIMED, Row, _follows_promises, read_rows, word_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,9 +66,9 @@ class Facts:
         word, checked_by = word_of(row), self.checkers.get(row["promise"])
         return Case(
             word,
-            known=_key(row) in self.known.covered,
-            above_ceiling=_key(row) in self.known.above_ceiling,
-            passed_again=_key(row) in self.passed_again,
+            known=key(row) in self.known.covered,
+            above_ceiling=key(row) in self.known.above_ceiling,
+            passed_again=key(row) in self.passed_again,
             only_late=word in (FAIL, NOT_TIMED) and reruns.is_late(FAIL, row["measured"], checked_by),
             too_small=bool((row["measured"] or {}).get("too_small")),
             essential=row["promise"] == MACHINE_CARRIES or checked_by in of_kind(Kind.PROOF, Kind.LOSS),
@@ -89,7 +90,7 @@ def read(folder: Path, verdicts: list[Row] | None = None) -> Facts:
 
     # The second run of `--confirm` was judged by the run's own promises, so it says nothing about a changed one.
     changed = {promise.id for promise in replaced if promise not in used}
-    passed_again = {_key(row) for row in verdicts if row["promise"] not in changed} & {*stored.passed_again}
+    passed_again = {key(row) for row in verdicts if row["promise"] not in changed} & {*stored.passed_again}
 
     day = _day(run)
     entries = [entry for entry in stored.known if entry.until >= day]

@@ -9,13 +9,14 @@ import yaml
 
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement._harm import HARM, SPOILT_BY_LOSS
+from chaosblink.judgement._impact.rulings import key
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.promises import Promise
 from chaosblink.report import known
 from chaosblink.report._deciding.known_failures import may_be_known
 from chaosblink.report._deciding.outcome_facts import Facts
-from chaosblink.report.verdict_view import FAIL, Row, _key, class_of, word_of
+from chaosblink.report.verdict_view import FAIL, Row, class_of, word_of
 
 _LONGEST_S = 999
 """The longest time that a platform file takes."""
@@ -41,9 +42,7 @@ def entries(facts: Facts, failing: list[Row]) -> dict[str, str]:
     ruined = {row["experiment"] for row in failing if known._harm(row).get("total_loss")}
     broken = [row for row in failing if word_of(row) == FAIL and row["experiment"] not in ruined]
     bounded = [row for row in broken if not row["unit"] or _has_limit(row, facts.checkers.get(row["promise"]))]
-    return {
-        _key(row): known.entry_for(_key(row), row, facts.day) for row in bounded if may_be_known(row, facts.checkers)
-    }
+    return {key(row): known.entry_for(key(row), row, facts.day) for row in bounded if may_be_known(row, facts.checkers)}
 
 
 def _has_limit(row: Row, checked_by: str | None) -> bool:
@@ -55,17 +54,17 @@ def _has_limit(row: Row, checked_by: str | None) -> bool:
 def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
     """Offer `may_lose` for lost writes where a platform file can take it, and `--known` for other failures."""
     lines = entries(facts, failing)
-    left = [_key(row).lstrip("/") for row in failing if _key(row) not in lines] + [each.id for each in facts.failures]
+    left = [key(row).lstrip("/") for row in failing if key(row) not in lines] + [each.id for each in facts.failures]
     seconds: dict[Place, int] = {}
-    acceptable = [row for row in failing if _key(row) in lines and row["promise"] in facts.promises]
+    acceptable = [row for row in failing if key(row) in lines and row["promise"] in facts.promises]
     for row in acceptable:
         place = _place(row, facts.promises[row["promise"]])
         if place and (allowed := known._seconds_with_room(row["measured"][HARM]["ms"])) <= _LONGEST_S:
             seconds[place] = max(allowed, seconds.get(place, 0))
-            del lines[_key(row)]
+            del lines[key(row)]
     for row in acceptable:
         if ("experiments", row["experiment"]) in seconds and checker(facts.checkers[row["promise"]]) in SPOILT_BY_LOSS:
-            del lines[_key(row)]
+            del lines[key(row)]
     found = []
     if seconds:
         found.append(Suggestion("To accept such a loss instead, merge this into your platform file:", _yaml(seconds)))

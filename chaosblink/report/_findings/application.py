@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, store_of
+from chaosblink.judgement._impact.downtime import downtimes
+from chaosblink.judgement._impact.rulings import Judged, of_servers
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
-from chaosblink.report.downtime import Judged, _of_servers, downtimes
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import BRIEF_MS
 from chaosblink.report.verdict_view import FAIL, class_of
@@ -20,8 +21,9 @@ ADDRESS = (
 
 def left_behind(broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Outage | None:
     """Return the outage of the broken promise's path, if that clearly outlasted the store's own."""
-    store = downtimes(_of_servers(judged), [one])[0]
-    if not (away := store.worst) or not away.complete or store.verdict == FAIL or away.outage.path.startswith(OWN_PATH):
+    store = downtimes(of_servers(judged), [one])[0]
+    is_late = store.verdict == FAIL and not store.in_time
+    if not (away := store.worst) or not away.complete or is_late or away.outage.path.startswith(OWN_PATH):
         return None
     own = [path for path in broken[1].arguments.get("paths", ()) if path.startswith(OWN_PATH)]
     outages = (path.outage for path in one.paths if path.path in own and path.outage)
@@ -30,7 +32,7 @@ def left_behind(broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> 
 
 def both_times(outage: Outage, judged: Sequence[Judged], one: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
-    away = downtimes(_of_servers(judged), [one])[0].worst
+    away = downtimes(of_servers(judged), [one])[0].worst
     assert away is not None
     store = class_of(store_of(away.outage.path).partition("-")[0]).title
     back = f"took writes again after {seconds(away.ms)}" if away.ms else "kept taking writes"

@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.judgement.own_tests import TESTS
-from chaosblink.report.downtime import Judged
 from chaosblink.report.single_points import CHECKER
 from chaosblink.report.verdict_view import (
     FAIL,

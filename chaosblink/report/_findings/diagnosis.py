@@ -13,24 +13,24 @@ from typing import Any
 
 from chaosblink.components.advice import _Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
+from chaosblink.judgement._impact.downtime import Downtime, downtimes
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
 from chaosblink.report._findings import application, clues, harms
-from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import PRICE, Spent, _divided, explained
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for
 from chaosblink.report.recovery import victims_of
 from chaosblink.report.single_points import CHECKER
-from chaosblink.report.verdict_view import FAIL, PASS, _facts, _needed_undo, word_of
+from chaosblink.report.verdict_view import FAIL, _facts, _needed_undo, word_of
 
 _IN_HEADLINE = (
     *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),
     *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
 """The facts that add nothing to the headline."""
-_IN_TIME = "Writes were back within their limit."
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +51,8 @@ class Diagnosis:
     """A path in the run's folder."""
     promises: list[str] = field(default_factory=list)
     names_two_leaders: bool = False
+    likely_settings: list[str] = field(default_factory=list)
+    """Those of its fault's `likely_settings` that `causes` and `fixes` repeat."""
 
     def lines(self) -> list[tuple[str, str]]:
         """Return the labels and texts below the headline."""
@@ -79,7 +81,7 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
         left = [pair for pair in left if pair not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
         if checkers is harms.SERVICE:
-            told = _with_dead_servers(_of_application(told, broken[0], judged, one), one)
+            told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         likely = advice_for(settings, broken, rounds)
         advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
@@ -92,6 +94,7 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
                 causes=[cause for cause, *_ in advice] + told.causes,
                 fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
                 also=also if covered == broken else [*also, "the old leader kept leading"],
+                likely_settings=[*map(str, likely)],
                 promises=[promise.id for _, promise in covered],
             )
         )
@@ -104,7 +107,7 @@ def _worst_round(broken: Judged, rounds: Sequence[RoundFigures]) -> RoundFigures
     return max(_named(broken[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
 
 
-def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+def _data(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     stores = one.recorded.stores(str(broken[1].arguments.get("stores", "all")))
     happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
     both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
@@ -121,13 +124,12 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
 
 
-def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis:
+def _service(broken: Judged, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
     explanation, stages = explained(downtime)
     is_single_point = broken[1].checker == CHECKER
-    in_time = []
-    if downtime.verdict == PASS and not is_single_point:
-        explanation, stages, in_time = "", [], [_IN_TIME]
-    happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
+    if in_time := _in_time(broken, downtime):
+        explanation, stages = "", []
+    happened = [*_reason(broken, one), *_failed_requests(broken, one, stages)]
     if _needed_undo(broken[0]):
         happened.insert(0, "Service returned only when the test ended the fault.")
     if explanation and downtime.worst:
@@ -144,7 +146,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     elif logins and not (stages or changes or in_time):
         logged = clues.of_logins(one, logins)
     else:
-        only_crashes = bool(in_time or (changes and not stages))
+        only_crashes = in_time or bool(changes and not stages)
         logged = clues.most_severe(one.recorded, end_ms, only_crashes, one.evidence.calm_ms)
     return Diagnosis(
         happened=happened,
@@ -157,13 +159,19 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     )
 
 
-def _of_application(told: Diagnosis, broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
-    """Begin with both times if only the application was late. If it never returned, the servers explain nothing."""
+def _in_time(broken: Judged, downtime: Downtime[RoundFigures]) -> bool:
+    """Return whether the time without writes has no part in a finding."""
+    return downtime.in_time and broken[1].checker != CHECKER
+
+
+def _with_other_clients(told: Diagnosis, broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
+    """Say if our own writes were quicker. If only the application never returned, the servers explain nothing."""
     if not (outage := application.left_behind(broken, judged, one)):
-        return told
+        quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(judged, [one])[0]) else []
+        return replace(told, happened=[*told.happened, *quick])
     times = application.both_times(outage, judged, one)
     if outage.whole_ms is not None:
-        return replace(told, happened=[times, *(each for each in told.happened if each != _IN_TIME)])
+        return replace(told, happened=[times, *told.happened])
     happened = [times, *_failed_requests(broken, one, ())]
     return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=told.evidence)
 
@@ -178,7 +186,7 @@ def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
     )
 
 
-def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         causes=[*map(_sentence, one.evidence.obstacles)],
@@ -189,7 +197,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
     )
 
 
-def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         logged=clues.most_severe(one.recorded, calm_ms=one.evidence.calm_ms),

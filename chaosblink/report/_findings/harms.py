@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, kind_of, store_of
+from chaosblink.judgement._impact.downtime import downtimes
+from chaosblink.judgement._impact.measured import total
+from chaosblink.judgement._impact.rulings import Judged, ruling
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import What, is_about, names
-from chaosblink.report.answers import AFTER, _allowed, seconds
-from chaosblink.report.downtime import Judged, downtimes
+from chaosblink.judgement.checkers.facts import What, is_about, names, seconds
+from chaosblink.report._cells.answer import AFTER
+from chaosblink.report._cells.data import allowed
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import victims_of
-from chaosblink.report.verdict_view import PASS, Row, _facts, counted
+from chaosblink.report.verdict_view import Row, _facts, counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
 DATA = {
@@ -68,19 +71,19 @@ def _clients(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
         return f"requests to {names(own)}"
     if LOGIN not in paths:
         return "reads" if all(path.endswith("/read") for path in paths) else "writes"
-    return "logins" if len(paths) == 1 or downtimes([broken], rounds)[0].verdict == PASS else "writes or logins"
+    return "logins" if len(paths) == 1 or downtimes([broken], rounds)[0].in_time else "writes or logins"
 
 
 def _loss(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
     row, promise = broken
     chosen = str(promise.arguments.get("stores", "all"))
-    stores = [each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)]
+    stores = total([each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)])
     where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
-    allowed = f" (allowed: {_allowed(row)})" if promise.checker == "bounded_loss" else ""
+    terms = f" (allowed: {allowed(ruling(broken))})" if promise.checker == "bounded_loss" else ""
     counts = [
-        (sum(each.lost or 0 for each in stores), "acknowledged write", f"lost{where}{allowed}"),
-        (sum(each.phantom or 0 for each in stores), "write", "stored although refused or never sent"),
-        (sum(each.duplicate or 0 for each in stores), "write", "stored twice"),
+        (stores.lost, "acknowledged write", f"lost{where}{terms}"),
+        (stores.phantom, "write", "stored although refused or never sent"),
+        (stores.duplicate, "write", "stored twice"),
     ]
     said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
     return ", and ".join(said) or (

@@ -8,17 +8,24 @@ from typing import Any
 
 from chaosblink.components.waits import LEADER
 from chaosblink.instances import ENDPOINT
+from chaosblink.judgement._impact import Impact
+from chaosblink.judgement._impact.downtime import Downtime
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import served, staged
+from chaosblink.report._cells.answer import Answer
+from chaosblink.report._cells.applications import Application, application_row
+from chaosblink.report._cells.data import data_cell
+from chaosblink.report._cells.logins import logins_cell
+from chaosblink.report._cells.writes import writes_cell
 from chaosblink.report._findings import clues
 from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
 from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
 from chaosblink.report._overview import stated_load
-from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
-from chaosblink.report.downtime import Downtime, Judged, _of_servers, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for, evidence_of
@@ -67,13 +74,13 @@ class Fault:
     """What happened, why, and what to do, for the broken promises about data, service and redundancy."""
 
 
-def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
+def _fault(
+    run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged], impact: Impact[RoundFigures]
+) -> Fault:
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
     words = [word_of(verdict) for verdict in mine if verdict.get("component") != TESTS]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
-    downtime = downtimes(promised, experiment.rounds)[0]
-    if downtime.worst and not downtime.worst.complete:  # an application that stays down says nothing about its store
-        downtime = downtimes(_of_servers(promised), experiment.rounds)[0]
+    downtime = impact.to_explain
     explanation, spent = explained(downtime)
     about_data = [promise.id for _, promise in promised if checker(promise.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
@@ -86,9 +93,9 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         kept=words.count(PASS),
         promises=len(words) - words.count(NOT_RUN),
         rounds=len(hit),
-        writes=writes(promised, experiment.rounds),
-        logins=logins(promised, experiment.rounds),
-        data=data(promised, experiment.rounds),
+        writes=writes_cell(impact.writes),
+        logins=logins_cell(impact.logins),
+        data=data_cell(impact.data),
         broken=_with_one_cause(_broken(mine, about_data), promised),
         stages=staged.sentences([one.hits for one in hit]),
         caveat=next((one.maintenance.summary for one in hit if one.maintenance), "") or _restarts(hit, downtime),
@@ -99,7 +106,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         spent=spent,
         evidence=evidence_of(promised, hit),
         likely_settings=[*map(str, advice_for(settings, promised, hit)), *reach],
-        applications=applications(promised, experiment.rounds),
+        applications=[application_row(each, experiment.rounds) for each in impact.applications],
         clues=quoted + _about_missing_server(promised, hit),
         load=stated_load.of_store([one.recorded for one in hit]),
         diagnoses=diagnose(settings, promised, hit),
@@ -126,7 +133,7 @@ def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> 
     return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
 
 
-def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime) -> str:
+def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) -> str:
     """Say in how many rounds the leader only restarted and, if others failed over, how long each kind took."""
     restarted = sum(one.only_restarted for one in rounds)
     if not restarted:

@@ -55,11 +55,13 @@ def watched(recorded: Round) -> Watched | None:
     changed = {key: how for key, how, _ in sorted(roles, key=lambda role: role[1])}  # an outage outweighs a role
     changed |= changes(before, after or before)
     usual = "unchanged" if after else "not known"
+    keys = sorted({**before, **(after or {})})
     servers = [
         [key.partition("/")[2], changed.get(key, usual), _runs(before.get(key)), _runs((after or {}).get(key))]
-        for key in sorted({**before, **(after or {})})
+        for key in keys
     ]
-    parts = [_changed(servers) if after else "The servers were not compared afterwards."]
+    changed_servers = {key: changed[key] for key in keys if key in changed}
+    parts = [_changed(changed_servers) if after else "The servers were not compared afterwards."]
     if unseen := [each["why"] for each in recorded.settings.get("unseen", {}).values()]:
         parts = [*(f"{why[0].upper()}{why[1:]}." for why in unseen), *(parts if changed else ())]
     parts += [f"The leader changed {'once' if len(leaders) == 1 else f'{len(leaders)} times'}."] if leaders else []
@@ -75,9 +77,11 @@ def _runs(server: dict[str, Any] | None) -> str:
     return "" if server is None else ", ".join(filter(None, map(server.get, ("version", "image")))) or "not told"
 
 
-def _changed(servers: list[list[str]]) -> str:
-    ways = [how for how in dict.fromkeys(row[1] for row in servers) if how != "unchanged"]
-    parts = [f"{how.capitalize()}: {names([row[0] for row in servers if row[1] == how])}." for how in ways]
+def _changed(servers: dict[str, str]) -> str:
+    alike: dict[str, list[str]] = {}
+    for key, how in servers.items():
+        alike.setdefault(how, []).append(key.partition("/")[2])
+    parts = [f"{how.capitalize()}: {names(each)}." for how, each in alike.items()]
     return " ".join(parts) or "No server changed: we saw no restart, no new role and no new version."
 
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.report._cells.answer import NOT_MEASURED, Answer
 from chaosblink.report._findings.broken import Broken
 from chaosblink.report._overview.fault_row import Fault
-from chaosblink.report.answers import _NO_LIMIT, NOT_MEASURED, Answer, seconds
 from chaosblink.report.summary import Summary
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, PASS, UNKNOWN
 
@@ -24,7 +25,7 @@ _MOST = 3
 
 
 class Note(NamedTuple):
-    """A remark, and the verdict in whose colour it is shown."""
+    """A remark, and its look: the verdict in whose colour it is shown, or `stage`."""
 
     text: str
     look: str = ""
@@ -46,7 +47,7 @@ class Line(NamedTuple):
 def lines(fault: Fault) -> Iterator[Line]:
     """Yield a fault's row, and one for each of the user's applications."""
     ms = fault.logins.figures.get("slowest")
-    slowest = Answer(seconds(ms) if ms else NOT_MEASURED, "", NOT_RUN)
+    slowest = Answer(seconds(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
     cells = {"writes": fault.writes, "logins": fault.logins, "slowest": slowest, "data": fault.data}
     yield Line(fault.title, fault.verdict, cells)
     yield from (
@@ -56,14 +57,14 @@ def lines(fault: Fault) -> Iterator[Line]:
 
 def cell(answer: Answer) -> tuple[str, str]:
     """Return a cell's figure, and its limit."""
-    terms = answer.limit if answer.limit == _NO_LIMIT else answer.promised and f"promised: {answer.promised}"
+    terms = answer.limit if answer.is_unlimited else answer.promised and f"promised: {answer.promised}"
     return answer.figure or answer.measured, terms
 
 
 def columns(faults: Sequence[Fault]) -> dict[str, str]:
     """Return the headings of the columns in which anything was measured or promised."""
     cells = (cell for fault in faults for line in lines(fault) for cell in line.cells.items())
-    filled = {name for name, answer in cells if (answer.measured, answer.verdict) != (NOT_MEASURED, NOT_RUN)}
+    filled = {name for name, answer in cells if answer.is_measured or answer.verdict != NOT_RUN}
     return {name: heading for name, heading in HEADINGS.items() if name in filled}
 
 
@@ -74,19 +75,20 @@ def undiagnosed(fault: Fault) -> list[Broken]:
 
 def warnings(fault: Fault) -> list[Note]:
     """Return what must not be folded away, unless a diagnosis already says it."""
-    causes = tuple(cause for one in fault.diagnoses for cause in one.causes)
+    told = {advice for one in fault.diagnoses for advice in one.likely_settings}
     found = [] if any(one.names_two_leaders for one in fault.diagnoses) else [Note(fault.two_leaders, FAIL)]
-    found += [Note(fault.caveat, UNKNOWN), *(Note(one) for one in fault.likely_settings if not one.startswith(causes))]
+    found += [Note(fault.caveat, UNKNOWN), *(Note(one) for one in fault.likely_settings if one not in told)]
     return [note for note in found if note.text]
 
 
-def story(fault: Fault, in_full: bool = False) -> list[str]:
+def story(fault: Fault, in_full: bool = False) -> list[Note]:
     """Return how the fault went. A kept one quotes the servers only `in_full`."""
     clues = fault.clues if in_full or fault.verdict != PASS else []
-    return list(filter(None, [fault.explanation, *clues, *fault.stages, fault.claimed, fault.evidence]))
+    stages = [Note(each, "stage") for each in fault.stages]
+    return [*_notes(fault.explanation, *clues), *stages, *_notes(fault.claimed, fault.evidence)]
 
 
-def details(fault: Fault, in_full: bool = False) -> list[str]:
+def details(fault: Fault, in_full: bool = False) -> list[Note]:
     """Return the figures that the cells leave out, followed by the story."""
     figures = [
         f"{line.title if position else HEADINGS[name]}: {'; '.join(answer.details)}."
@@ -95,7 +97,11 @@ def details(fault: Fault, in_full: bool = False) -> list[str]:
         if answer.details
     ]
     both = fault.two_leaders if any(one.names_two_leaders for one in fault.diagnoses) else ""  # else it is a warning
-    return list(filter(None, [*figures, both, *story(fault, in_full), fault.load]))
+    return [*_notes(*figures, both), *story(fault, in_full), *_notes(fault.load)]
+
+
+def _notes(*texts: str) -> list[Note]:
+    return [Note(text) for text in texts if text]
 
 
 def above(summary: Summary) -> list[Note]:

@@ -15,6 +15,8 @@ import click
 from chaosblink import __version__, text_files
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
+from chaosblink.judgement._impact.downtime import Downtime, downtimes
+from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
 from chaosblink.judgement.checkers.durability import _copies, unread
@@ -26,9 +28,8 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import PLAN, read_run
 from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
 from chaosblink.report._result.joining import platform_id
-from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import explained
-from chaosblink.report.figures import figures
+from chaosblink.report.figures import RoundFigures, figures
 from chaosblink.report.summary import with_promises
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN
 
@@ -203,21 +204,22 @@ class _Measurements:
         }
 
     @cached_property
-    def _downtimes(self) -> list[Downtime]:
+    def _downtimes(self) -> list[Downtime[RoundFigures]]:
         measured = {
             name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
         }
         return [each for name, rounds in measured.items() for each in downtimes(self._judged.get(name, []), rounds)]
 
     @property
-    def _downtime(self) -> Downtime:
+    def _downtime(self) -> Downtime[RoundFigures]:
         return max(self._downtimes, key=lambda each: each.worst.ms if each.worst else -1)
 
-    def _timed(self) -> Downtime:
+    def _timed(self) -> Downtime[RoundFigures]:
         """Return the longest time without writes, unless it was not measured or its promise is not timed."""
         every, worst = self._downtimes, self._downtime.worst
-        broken = {each.checker for each in every if each.verdict == FAIL}
-        late = self._reasons(NOT_TIMED, *(each.checker for each in every if each.verdict == NOT_TIMED))
+        amiss = [each for each in every if not each.in_time]
+        broken = {each.checker for each in amiss if each.verdict == FAIL}
+        late = self._reasons(NOT_TIMED, *(each.checker for each in amiss if each.verdict == NOT_TIMED))
         if late and not broken:
             raise _Missing(NOT_TIMED, late[0])
         if not all(away.complete for each in every for away in each.rounds):

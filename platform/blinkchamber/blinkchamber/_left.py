@@ -183,7 +183,10 @@ LEFT: dict[str, dict[str, str]] = {
     "report.chart_round": {"blinkchamber.metrics_chart": "metrics"},
     "report.conditions": {"blinkchamber.promised": "FAILOVER_SCRIPTS"},
     "report.experiment_view": {"blinkchamber._retired_recording": "measure"},
-    "report.figures": {"report.recovery": "MEANINGS NO_LEADER STAGES Stage victims_of"},
+    "report.figures": {
+        "report.recovery": "Blame MEANINGS NO_LEADER STAGES Stage blame victims_of",
+        "judgement.checkers.durability": "LEADERS",
+    },
     "report.junit": {OUTCOME: "add_failure excuse_failures"},
     "report.likely_settings": {"components.advice": "LOST"},
     "report.terminal": {"blinkchamber.promised": "OUR_SCRIPTS"},
