@@ -105,7 +105,7 @@ def world(tmp_path, monkeypatch):
     (tmp_path / "images.env").write_text("suite=blinkchamber.test/suite:1\n")
     (tmp_path / "users-kubeconfig").write_text("current-context: production\n")
     made = World(tmp_path)
-    set_up = SimpleNamespace(advance=lambda: None, vault_is_open=False, platform=lambda: ENTRIES)
+    set_up = SimpleNamespace(advance=lambda: None, vault_is_open=False, waits_for="", platform=lambda: ENTRIES)
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
     monkeypatch.setattr(cluster_life, "_script", made.script)
@@ -166,6 +166,7 @@ def test_a_broken_rule_fails_the_run_before_it_can_become_the_gates_baseline(wor
         (["--namespace=chaosblink"], "is taken"),
         (["--context=production"], "leave out --context"),
         (["--target=local"], "leave out --target"),
+        (["--after-vault=true"], "the chart has none"),
         (["--load=much"], "--load"),
         (["redis-master-kil"], "redis-master-kill"),
         (["vault-leader-kill"], "the chart has no vault"),

@@ -19,7 +19,7 @@ from kubernetes.config import kube_config
 from blinkchamber.cluster import cluster_life
 from blinkchamber.cluster.chart_names import PREFIX, kept
 from blinkchamber.cluster.target import state_of
-from blinkchamber.own_chart.images import Images
+from blinkchamber.own_chart.images import Images, script
 from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
@@ -76,7 +76,7 @@ def with_tools(path: str) -> str:
 def fetch_helm() -> None:
     """Fetch the pinned Helm if there is none."""
     if not shutil.which("helm", path=with_tools(os.environ.get("PATH", ""))):
-        cluster_life._script("../platform/kind/tools.sh", "helm")
+        script("Helm cannot be fetched", "../platform/kind/tools.sh", "helm")
 
 
 @contextmanager
@@ -93,12 +93,12 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
         try:
             progress(f"creating the cluster {name} with {nodes} node{'s' * (nodes > 1)}")
             wanted = (word for recipe in images.recipes.values() for word in ("--image", recipe))
-            cluster_life._script("create-kind-cluster.sh", "--name", name, *size, *wanted)
+            script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *wanted)
             _add_suite(kind, images)
             yield kind
         finally:
             with undisturbed():
-                _end(kind, keep and kind.kubeconfig.exists(), progress)
+                _end(kind, keep, progress)
 
 
 @contextmanager
@@ -120,7 +120,8 @@ def _add_suite(kind: Kind, images: Images) -> None:
 
 def _end(kind: Kind, keep: bool, progress: Progress) -> None:
     removal = f"chaosblink down --target kind --name {kind.name}"
-    if keep:
+    was_up = kind.kubeconfig.exists()
+    if keep and was_up:
         progress(f"the cluster stays: export KUBECONFIG={shlex.quote(str(kind.kubeconfig))}")
         progress(f"to remove it: {removal}")
         return
@@ -128,7 +129,8 @@ def _end(kind: Kind, keep: bool, progress: Progress) -> None:
         cluster_life.Cluster(kind.name, cluster_life.KIND).down()
     except PlatformError:  # it must hide neither the run's verdict nor an earlier error
         progress(f"warning: the cluster could not be removed; try `{removal}`")
-    else:
+        return
+    if was_up:
         progress(f"cluster {kind.name} removed")
 
 

@@ -45,19 +45,19 @@ class Images:
                 step = "set its pull policy to IfNotPresent"
                 raise PlatformError(f"{box.workload} always pulls {name}, so the local image is not used: {step}")
         if named := [one for one in plan.request.images if not Path(one).is_file()]:
-            _load("--check", *named)
+            script("an image is missing", _LOAD, "--check", *named)
         return cls(recipes, plan.request.images)
 
     def hand_over(self, cluster: str) -> str:
         """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
-        cluster_life._script(_BUILD, "--name", cluster, *self.recipes.values())
+        script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
         tags = dict(line.split("=") for line in (kept() / "images.env").read_text().split())
         pairs = [(tags[name], f"blinkchamber.test/{name}:local") for name in self.recipes if name != "suite"]
         pairs += [
             (str(Path(one).absolute()), "") if Path(one).is_file() else (one, full_name(one)) for one in self.local
         ]
         if pairs:
-            _load("--name", cluster, *(word for pair in pairs for word in pair))
+            script("the images cannot be loaded", _LOAD, "--name", cluster, *(word for pair in pairs for word in pair))
         return tags["suite"]
 
 
@@ -88,8 +88,9 @@ def _names_in(given: str) -> list[str]:
     return found
 
 
-def _load(*arguments: str) -> None:
+def script(failure: str, path: str, *arguments: str) -> None:
+    """Run one of kind's scripts. It prints its own reasons, so the error only says what has failed."""
     try:
-        cluster_life._script(_LOAD, *arguments)
+        cluster_life._script(path, *arguments)
     except PlatformError:
-        raise PlatformError("the images cannot be loaded; the lines above say why") from None
+        raise PlatformError(f"{failure}; the lines above say why") from None

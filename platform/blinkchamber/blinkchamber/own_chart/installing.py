@@ -178,8 +178,8 @@ class Installation:
                     self._run("--after-vault", command, variables)
             self._vault_was_open = True
             self.watch.moved()
-        if not set_up.vault_is_open and (command or self.plan.release.of_kind("vault")):
-            yield Awaited("Vault", Why.STARTING, set_up.waits_for)
+        if set_up.waits_for or (command and not self._vault_was_open):
+            yield Awaited("Vault", Why.STARTING, set_up.waits_for or "none was found for --after-vault")
 
     def _uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
         """Replace the pods that lack Vault's agent because they were made before its injector was ready."""

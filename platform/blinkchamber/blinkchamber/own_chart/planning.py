@@ -74,6 +74,8 @@ def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterat
         assert release
         if not request.before_install:
             refuse(_unknown_kinds(release, [*beside, *objects.parse(renderer.definitions(), "the chart's crds")]))
+        if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
+            raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
         findings = {
             one.rule: f"Reading the chart: {one.why} (rule {one.rule})." for one in read.results if one.status == FAIL
         }

@@ -14,7 +14,7 @@ import click
 from blinkchamber.own_chart import cluster, faults, findings, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
-from blinkchamber.own_chart.planning import Progress, Request, planned
+from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
 from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
 from chaosblink import subject
 from chaosblink.components.conformance import RULES_OFF
@@ -80,9 +80,20 @@ def _corrections(file: Path | None) -> Json:
     return found
 
 
+def _with_namespaces(corrections: Json, plan: Plan) -> Json:
+    """Add the namespace of each kind of server that the chart puts outside the release's."""
+    found = dict(corrections)
+    for box in plan.release.servers:
+        places = {one.workload.namespace for one in plan.release.of_kind(box.kind)}
+        if plan.namespace not in places and (entry := found.get(box.kind, {})) is not None:
+            found[box.kind] = {"namespace": box.workload.namespace} | entry
+    return found
+
+
 def _install(made: Installation, name: str, corrections: Json, progress: Progress) -> Path:
     """Install the chart, and return its platform file. Runs are compared only if their files have the same name."""
     kind = made.kind
+    corrections = _with_namespaces(corrections, made.plan)
     set_up = SetUp(kind.api, made.plan.namespace, corrections, progress, own_cluster=kind.is_new)
     made.install(set_up)
     made.admit_suite()

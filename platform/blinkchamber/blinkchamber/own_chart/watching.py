@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
 from chaosblink.instances import PlatformError
@@ -50,7 +51,7 @@ class Watch:
         self._named: set[tuple[str, Why]] = set()
         self._moved, self._shown = clock(), (-float("inf"), "")
 
-    def listed(self, root: str, resource: str, **query: str) -> list[Json]:
+    def listed(self, root: str, resource: str, **query: Any) -> list[Json]:
         """Return the objects of one kind in the watched namespaces."""
         if self._namespaces is not None:
             paths = [f"{root}/namespaces/{namespace}/{resource}" for namespace in self._namespaces]
