@@ -48,6 +48,21 @@ def test_corrections_win_key_by_key(shop, tmp_path):
     }
 
 
+def test_the_masters_name_is_read_and_no_password_is_demanded(shop):
+    shop.add("configmaps", "files", data={"sentinel.conf": "port 26379\nsentinel monitor baskets cache 6379 2"})
+    files = {"name": "files", "configMap": {"name": "files"}}
+    shop.pod("watcher", "127.0.0.1", {"app": "watcher"}, box("sentinel", 26379), [files])
+    shop.pod("cache", "127.0.0.1", {"app": "cache"}, box("redis", 6379))
+    content = set_up(shop, {}).platform()
+    assert (content["sentinel"]["master"], "secret" in content["redis"]) == ("baskets", False)
+
+
+def test_a_vault_that_is_left_out_of_the_test_is_still_opened(shop):
+    shop.pod("vault-0", "", {"app": "vault"}, box("vault", 8200))
+    (servers := set_up(shop, {"vault": None})).advance()
+    assert servers.waits_for == "no server runs"
+
+
 def test_another_secret_drops_the_guessed_keys(shop):
     shop.secret("mine", {"password": "b"})
     assert "keys" not in set_up(shop, {"redis": {"secret": "mine"}}).platform()["redis"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import httpx
 import yaml
 
-from blinkchamber.own_chart import _secrets, _vault, _zitadel
+from blinkchamber.own_chart import _pods, _secrets, _vault, _zitadel
 from chaosblink import components, scalars, schemas, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import path_keys, platform_file
@@ -22,7 +23,7 @@ from chaosblink.platforms.platform_file import NOT_SERVERS, Part, Parts
 from chaosblink.text_files import FileError
 
 Progress = Callable[[str], None]
-VAULT, IDENTITY = "vault", "identity"
+VAULT, IDENTITY, SENTINEL = "vault", "identity", "sentinel"
 OPENS_WITHIN_S = 180.0
 """Seconds for Vault to open once the chart is installed."""
 
@@ -61,10 +62,8 @@ class SetUp:
     def advance(self) -> None:
         """Open Vault as far as its pods allow by now. Call it repeatedly; PlatformError only if waiting cannot help."""
         with suppress(Away):
-            if not self._vault and (content := self._guessed()[0]).get(VAULT, {}).get("selector"):
-                self._use_vault(content)
-            if self._vault:
-                self._vault.advance()
+            if vault := self._vault or self._find_vault():
+                vault.advance()
 
     @property
     def vault_is_open(self) -> bool:
@@ -73,8 +72,8 @@ class SetUp:
 
     @property
     def waits_for(self) -> str:
-        """Why Vault is not open; empty if it is, or if there is none."""
-        return self._vault.waits_for if self._vault else ""
+        """Why Vault is not open; empty if it is."""
+        return self._vault.waits_for if self._vault else f"the namespace {self._namespace} has none of its servers"
 
     def vault_variables(self) -> AbstractContextManager[dict[str, str]]:
         """Return a context in which these variables lead Vault's own command to the leader, as its administrator."""
@@ -111,9 +110,11 @@ class SetUp:
         return content
 
     def _completed(self) -> Json:
-        if self._own_cluster and (early := self._guessed()[0]).get(VAULT, {}).get("selector"):
-            self._use_vault(early).wait_until_open(OPENS_WITHIN_S)  # only then does a Service lead to its leader
+        if self._own_cluster and (early := self._find_vault()):
+            early.wait_until_open(OPENS_WITHIN_S)  # only then does a Service lead to its leader
         content = self._entries(self._progress)
+        if SENTINEL in content and "master" not in (self._corrections.get(SENTINEL) or {}):
+            content[SENTINEL] |= self._watched(_part(content, SENTINEL))
         if VAULT in content:
             vault = self._use_vault(content)
             account = vault.account() if self._is_ours(content, VAULT) else {}
@@ -133,6 +134,19 @@ class SetUp:
             return False
         return not _secrets.is_the_users(self._api, entry["namespace"], own)
 
+    def _watched(self, sentinels: Part) -> Json:
+        """Return the master's name, if the Sentinels' mounted configuration has exactly one."""
+        texts = [
+            text for each in described.members(self._api, sentinels)[:1] for text in _pods.mounted(self._api, each)
+        ]
+        names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
+        return {"master": names.pop()} if len(names) == 1 else {}
+
+    def _find_vault(self) -> _vault.Vault | None:
+        """Return the Vault, even if the corrections leave it out of the test: other servers may need it."""
+        content = self._guessed({VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {})[0]
+        return self._use_vault(content) if content.get(VAULT, {}).get("selector") else None
+
     def _use_vault(self, content: Json) -> _vault.Vault:
         part = _part(content, VAULT)
         self._vault = self._vault or _vault.Vault(self._api, part, self._progress, self._own_cluster)
@@ -141,7 +155,7 @@ class SetUp:
 
     def _entries(self, tell: Progress = lambda _: None) -> Json:
         """Return the corrected entries that are complete; PlatformError if there are none."""
-        content, left_out = self._guessed()
+        content, left_out = self._guessed(self._corrections)
         for kind, why in left_out.items():
             del content[kind]
             tell(f"warning: {kind} is not tested, because {why}; correct that in a file for --platform")
@@ -154,9 +168,9 @@ class SetUp:
         tell(f"found {', '.join(kinds)}")
         return content
 
-    def _guessed(self) -> tuple[Json, dict[str, str]]:
+    def _guessed(self, corrections: Json) -> tuple[Json, dict[str, str]]:
         """Return the corrected entries, and why some of them cannot be used."""
-        corrected = {kind: entry or {} for kind, entry in self._corrections.items() if kind not in NOT_SERVERS}
+        corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NOT_SERVERS}
         places = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
         found = [each for place in sorted(places) for each in inventory._below(self._api, f"{CORE}/namespaces/{place}")]
         found = [each for each in found if self._fits(each, corrected.get(each.kind, {}))]
@@ -164,13 +178,13 @@ class SetUp:
         left_out: dict[str, str] = {}
         for each, why in sorted(inventory._judged(found), key=lambda judged: bool(judged[1])):
             if each.kind not in guesses and (not why or each in found or corrected.get(each.kind)):
-                guesses[each.kind] = each.entry()
+                guesses[each.kind] = _entry(each)
                 left_out |= {each.kind: why} if why and each.kind not in corrected else {}
                 if each.kind == IDENTITY:
                     self._is_zitadel = bool(each.product.account)
         for kind in (each for each in guesses if "secret" in corrected.get(each, {})):
             guesses[kind].pop("keys", None)  # they are those of another Secret
-        content = _merged(guesses, self._corrections)
+        content = _merged(guesses, corrections)
         for kind in (each for each in corrected if each in content):
             usual = {"secret": _vault.ACCOUNT} if kind == VAULT else {}
             content[kind] = {"namespace": self._namespace} | usual | content[kind]
@@ -181,6 +195,13 @@ class SetUp:
         is_there = found.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
         return is_there and (not selector or selects(selector, labels(found.pods[0])))
+
+
+def _entry(found: inventory.Found) -> Json:
+    """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
+    entry, own = found.entry(), f"chaosblink-{found.kind}"
+    is_needless = not components.entry_of(found.kind).needs_account and own not in (found.around.secrets or ())
+    return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", own))}
 
 
 def _checked(content: Json) -> Parts:
