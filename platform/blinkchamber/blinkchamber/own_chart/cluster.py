@@ -28,10 +28,10 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, of_context
 from chaosblink.platforms.kubernetes.changes import set_aside
 from chaosblink.platforms.redaction import without_secrets
+from chaosblink.report.verdict_view import counted
 from chaosblink.state import write_private
 
 Progress = Callable[[str], None]
-_USUAL_NODES = 4
 
 
 @dataclass
@@ -88,10 +88,10 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
     name = f"{prefix}-{secrets.token_hex(3)}"
     kind = Kind(name, state_of(f"{PREFIX}{name}"), is_new=True)
     kind.folder.mkdir(mode=0o700, parents=True)
-    size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)] * (nodes > _USUAL_NODES)
+    size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)]
     with _selected(kind):
         try:
-            progress(f"creating the cluster {name} with {nodes} node{'s' * (nodes > 1)}")
+            progress(f"creating the cluster {name} with {counted(nodes, 'node')}")
             wanted = (word for recipe in images.recipes.values() for word in ("--image", recipe))
             script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *wanted)
             _add_suite(kind, images)

@@ -111,9 +111,9 @@ def _refuse_obstacles(read: ChartReading, request: Request) -> None:
     if not certain:
         return
     click.echo(read.text(), err=True)
-    supply = ", or supply what is missing with --manifest or --before-install"
     may_be_supplied = any(one.rule in _A_COMMAND_MAY_CURE for one in certain)
-    raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply * may_be_supplied}")
+    supply = ", or supply what is missing with --manifest or --before-install" if may_be_supplied else ""
+    raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply}")
 
 
 def _unknown_kinds(release: Subject, others: list[Object]) -> Iterator[str]:
