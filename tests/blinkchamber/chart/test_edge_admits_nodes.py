@@ -33,6 +33,8 @@ class Nodes:
     unconnected: set[tuple[str, str]]
     """The addresses and paths that answer 503."""
     connections: list[socket.socket] = field(default_factory=list)
+    posts: list[tuple[socket.socket, str | None]] = field(default_factory=list)
+    """The connection of each POST, and its header of that name."""
     client: httpx.Client = field(init=False)
     statistics: str = field(init=False)
 
@@ -74,6 +76,10 @@ def behind_an_edge(folder: Path, *unconnected: tuple[str, str], **variables: str
             self.send_header("content-length", str(len(address)))
             self.end_headers()
             self.wfile.write(address.encode())
+
+        def do_POST(self) -> None:
+            nodes.posts.append((self.connection, self.headers["connection"]))
+            self.do_GET()
 
     with ExitStack() as stack:
         port = stack.enter_context(reserved_port())
@@ -119,6 +125,15 @@ def test_no_request_fails_while_sound_nodes_close_idle_connections(tmp_path: Pat
                 with suppress(OSError):
                     connection.shutdown(socket.SHUT_RDWR)
             assert nodes.serving()
+
+
+def test_each_request_has_its_own_connection_but_the_node_is_not_told_so(tmp_path: Path) -> None:
+    with behind_an_edge(tmp_path) as nodes:
+        for _ in range(6):
+            nodes.client.post("/").raise_for_status()
+    connections, headers = zip(*nodes.posts, strict=True)
+    assert len(set(connections)) == 6
+    assert "close" not in headers
 
 
 def test_nodes_with_tls_are_proved_too(tmp_path: Path) -> None:

@@ -27,6 +27,9 @@ identity() {
 backend identity
   mode http
   option http-server-close
+  # If told that the connection ends, ZITADEL does not read the rest of a body that it refuses. Its kernel then resets
+  # the connection, and the refusal can be lost.
+  option http-pretend-keepalive
   balance roundrobin
   retry-on conn-failure empty-response
   option httpchk GET /debug/ready
