@@ -8,14 +8,11 @@ import itertools
 import json
 import re
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from markupsafe import Markup
 
 from chaosblink.report.canvas import NARROW, WIDE, Figure
-
-if TYPE_CHECKING:
-    import altair
 
 _VARIABLES = "ink muted grid page shade ok fail unknown seg1 seg2 seg3 seg4 line1 line2 line3 line4 line5 line6 line7"
 TOKENS = {name: f"#0a0b{number:02x}" for number, name in enumerate(_VARIABLES.split(), 1)}
@@ -60,7 +57,7 @@ def figure(title: str, summary: str, draw: Draw, note: str = "") -> Figure:
     return Figure(title, _svg(draw, WIDE, title, summary), _svg(draw, NARROW, title, summary), note)
 
 
-def lines(looks: Looks, legend: altair.Legend) -> tuple[altair.Color, altair.StrokeDash]:
+def lines(looks: Looks, legend: Any) -> tuple[Any, Any]:
     """Return the encodings that tell lines apart by their field `name`, also without colours."""
     alt = _library("altair")
     colours, dashes = zip(*looks.values(), strict=True)
