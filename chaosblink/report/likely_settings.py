@@ -7,16 +7,16 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
-from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.rulings import AMISS, Judged, facts_of
 from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, _facts, class_of, word_of
+from chaosblink.report.verdict_view import FAIL, ORDER, Row, class_of, word_of
 
 
 def evidence_of(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> str:
     """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
-    red = [row for row, _ in judged if word_of(row) in (FAIL, UNKNOWN, NOT_TIMED)]
+    red = [row for row, _ in judged if word_of(row) in AMISS]
     worst = min(map(word_of, red), key=ORDER.index, default="")
     named = [one for row in red if word_of(row) == worst for one in _named(row, rounds) if one.evidence.sentences]
     one = max(named, key=lambda one: (bool(one.evidence.losses), one.worst_ms()), default=None)
@@ -54,25 +54,25 @@ def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
 
 def _named(row: Row, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
     """Return the rounds that decided a verdict, or else all."""
-    numbers = {fact.get("round") for fact in _facts(row)}
+    numbers = {fact.get("round") for fact in facts_of(row)}
     return [one for one in rounds if one.recorded.number in numbers] or rounds
 
 
 def _failure(row: Row) -> Failure:
-    usual = None if _facts(row) == _facts(row, What.NOTE) else 0
-    lost = max((fact["count"] for fact in _facts(row, What.LOST)), default=usual)
+    usual = None if facts_of(row) == facts_of(row, What.NOTE) else 0
+    lost = max((fact["count"] for fact in facts_of(row, What.LOST)), default=usual)
     return Failure(row["promise"], row["why"], row["measured"], row.get("bound"), row["experiment"], lost=lost)
 
 
 def _quoted(row: Row) -> list[str]:
     """Return what the servers said, in which a product looks for its own errors."""
-    said = [error.get("said") or error["reason"] for fact in _facts(row) for error in fact.get("errors", ())]
-    return said + [fact.get("detail", "") for fact in _facts(row, What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
+    said = [error.get("said") or error["reason"] for fact in facts_of(row) for error in fact.get("errors", ())]
+    return said + [fact.get("detail", "") for fact in facts_of(row, What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
 
 
 def _said(row: Row) -> list[str]:
     """Return every field that may quote a server. Earlier releases stored only the sentence."""
-    return [*_quoted(row), *(fact.get("detail", "") for fact in _facts(row))] or [row["why"]]
+    return [*_quoted(row), *(fact.get("detail", "") for fact in facts_of(row))] or [row["why"]]
 
 
 def _of_product(settings: Any, kind: str, failure: Failure, said: Sequence[str]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from chaosblink import yaml_files
 from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import _releases, kinds
-from chaosblink.judgement._impact.rulings import AMISS
+from chaosblink.judgement._impact.rulings import AMISS, facts_of
 from chaosblink.judgement._impact.rulings import FAIL as FAIL
 from chaosblink.judgement._impact.rulings import NOT_RUN as NOT_RUN
 from chaosblink.judgement._impact.rulings import NOT_TIMED as NOT_TIMED
@@ -22,7 +22,7 @@ from chaosblink.judgement._impact.rulings import ORDER as ORDER
 from chaosblink.judgement._impact.rulings import PASS as PASS
 from chaosblink.judgement._impact.rulings import UNKNOWN as UNKNOWN
 from chaosblink.judgement._impact.rulings import word_of as word_of
-from chaosblink.judgement.checkers.facts import What, is_about
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
@@ -85,19 +85,9 @@ def _follows_promises(verdict: Row) -> bool:
     return bool((verdict.get("measured") or {}).get(_FOLLOWS))
 
 
-def _facts(verdict: Row, *kinds: What) -> list[Row]:
-    """Return a verdict's facts, or only those of some kinds."""
-    found = verdict.get("facts") or _releases.facts_in(str(verdict.get("why")))
-    return [fact for fact in found if not kinds or is_about(fact, *kinds)]
-
-
-def _needed_undo(verdict: Row) -> bool:
-    return any(fact.get("needed_undo") for fact in _facts(verdict))
-
-
 def _does_not_apply(verdict: Row) -> bool:
     """Return whether a conformance test was not run because it is about something that this platform does not have."""
-    return word_of(verdict) == NOT_RUN and _is_conformance(verdict) and bool(_facts(verdict, What.DOES_NOT_APPLY))
+    return word_of(verdict) == NOT_RUN and _is_conformance(verdict) and bool(facts_of(verdict, What.DOES_NOT_APPLY))
 
 
 def counts(verdicts: list[Row]) -> list[tuple[str, int]]:
@@ -178,8 +168,8 @@ def _row(verdict: Row, titles: Mapping[str, str]) -> Row:
     why = str(verdict.get("why") or "No reason was given.")
     not_counted = (verdict.get("not_counted") or {}).items()
     repeated = [f"round {number} did not count: {reason}" for number, reason in not_counted if str(reason) not in why]
-    notes = (fact["text"] for fact in _facts(verdict, What.NOTE))
-    is_weaker = _facts(verdict, What.WEAKER_EVIDENCE) or any(map(_releases.says_weaker, notes))
+    notes = (fact["text"] for fact in facts_of(verdict, What.NOTE))
+    is_weaker = facts_of(verdict, What.WEAKER_EVIDENCE) or any(map(_releases.says_weaker, notes))
     # as text, since a link is dead once the page is mailed
     places = [str(path).rpartition("/")[0] or str(path) for path in verdict.get("evidence") or []]
     return {

@@ -8,7 +8,9 @@ from math import isfinite
 from typing import Any
 
 from chaosblink.history import OWN_PATH
+from chaosblink.judgement import _releases
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import What, is_about
 from chaosblink.judgement.promises import Promise
 
 PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED = "pass", "fail", "unknown", "not run", "not timed"
@@ -27,6 +29,7 @@ Judged = tuple[dict[str, Any], Promise]
 class Ruling:
     """The verdict on one promise. `worst` is the highest figure of its `rounds`, in `unit`."""
 
+    source: Judged
     verdict: str
     checker: str
     bound: float | None
@@ -42,6 +45,25 @@ class Ruling:
         """Whether it is about one of the user's own paths."""
         return any(each.startswith(OWN_PATH) for each in (*self.paths, self.stores))
 
+    @property
+    def ended(self) -> bool:
+        """Whether every round has a figure."""
+        return self.worst is not None and None not in self.rounds
+
+    @property
+    def exceeded(self) -> bool:
+        """Whether a higher bound could have kept it."""
+        return self.ended and (self.worst or 0) > (self.bound or 0)
+
+    @property
+    def needed_undo(self) -> bool:
+        """Whether service returned only after we undid the fault."""
+        return any(fact.get("needed_undo") for fact in self.facts())
+
+    def facts(self, *kinds: What) -> list[dict[str, Any]]:
+        """Return its stored facts, or only those of some kinds."""
+        return facts_of(self.source[0], *kinds)
+
 
 def word_of(verdict: dict[str, Any]) -> str:
     """Return the verdict's word; any other word is unknown."""
@@ -54,12 +76,19 @@ def key(row: dict[str, Any]) -> str:
     return f"{row.get('experiment')}/{row.get('promise')}"
 
 
+def facts_of(row: dict[str, Any], *kinds: What) -> list[dict[str, Any]]:
+    """Return a verdict's facts, or only those of some kinds."""
+    found = row.get("facts") or _releases.facts_in(str(row.get("why")))
+    return [fact for fact in found if not kinds or is_about(fact, *kinds)]
+
+
 def ruling(judged: Judged) -> Ruling:
     """Return a verdict as a record. A figure that is no finite number counts as missing."""
     row, promise = judged
     measured = row.get("measured") or {}
     figure = measured.get("max")
     return Ruling(
+        source=judged,
         verdict=word_of(row),
         checker=promise.checker,
         bound=row.get("bound"),

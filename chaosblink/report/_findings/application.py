@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement._impact.downtime import downtimes
-from chaosblink.judgement._impact.rulings import Judged, of_servers
+from chaosblink.judgement._impact.rulings import Judged, Ruling, of_servers
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.report.figures import RoundFigures
@@ -19,13 +19,13 @@ ADDRESS = (
 )
 
 
-def left_behind(broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Outage | None:
+def left_behind(broken: Ruling, judged: Sequence[Judged], one: RoundFigures) -> Outage | None:
     """Return the outage of the broken promise's path, if that clearly outlasted the store's own."""
     store = downtimes(of_servers(judged), [one])[0]
     is_late = store.verdict == FAIL and not store.in_time
     if not (away := store.worst) or not away.complete or is_late or away.outage.path.startswith(OWN_PATH):
         return None
-    own = [path for path in broken[1].arguments.get("paths", ()) if path.startswith(OWN_PATH)]
+    own = [path for path in broken.paths if path.startswith(OWN_PATH)]
     outages = (path.outage for path in one.paths if path.path in own and path.outage)
     return next((each for each in outages if each.whole_at_least_ms >= away.ms + BRIEF_MS), None)
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 
-from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.rulings import AMISS, Judged, facts_of, ruling
 from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.report.single_points import CHECKER
@@ -17,9 +17,7 @@ from chaosblink.report.verdict_view import (
     ORDER,
     UNKNOWN,
     Row,
-    _facts,
     _follows_promises,
-    _needed_undo,
     amount,
     sentence,
     word_of,
@@ -82,8 +80,7 @@ def _broken(verdicts: Iterable[Row], about_data: Collection[str] = ()) -> list[B
             told=_told(verdict),
         )
         for verdict in verdicts
-        if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED)
-        and not (_is_skipped_test(verdict) or _follows_promises(verdict))
+        if word_of(verdict) in AMISS and not (_is_skipped_test(verdict) or _follows_promises(verdict))
     ]
     return sorted(found, key=_urgency)
 
@@ -94,7 +91,7 @@ def _with_one_cause(broken: list[Broken], promised: list[Judged]) -> list[Broken
     cause = next((one for one in broken if checkers.get(one.promise) == CHECKER and one.verdict == FAIL), None)
     if cause is None:
         return broken
-    aided = {promise.id for row, promise in promised if _needed_undo(row)}
+    aided = {promise.id for row, promise in promised if ruling((row, promise)).needed_undo}
     others = (one for one in broken if one is not cause)
     return [cause, *(replace(one, follows_from=cause.why) if one.promise in aided else one for one in others)]
 
@@ -102,7 +99,8 @@ def _with_one_cause(broken: list[Broken], promised: list[Judged]) -> list[Broken
 def _told(verdict: Row) -> str:
     """Word the facts of each round. What several rounds have in common is said once."""
     rounds: dict[str, list[str]] = {}
-    for number, facts in groupby((fact for fact in _facts(verdict) if "round" in fact), key=lambda fact: fact["round"]):
+    of_rounds = [fact for fact in facts_of(verdict) if "round" in fact]
+    for number, facts in groupby(of_rounds, key=lambda fact: fact["round"]):
         rounds.setdefault("; ".join(fact["text"] for fact in facts), []).append(str(number))
     return "; ".join(f"{'rounds' if each[1:] else 'round'} {names(each)}: {text}" for text, each in rounds.items())
 

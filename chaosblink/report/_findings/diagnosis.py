@@ -14,7 +14,7 @@ from typing import Any
 from chaosblink.components.advice import _Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement._impact.downtime import Downtime, downtimes
-from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.rulings import Judged, Ruling, ruling
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
@@ -24,7 +24,7 @@ from chaosblink.report.figures import RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for
 from chaosblink.report.recovery import victims_of
 from chaosblink.report.single_points import CHECKER
-from chaosblink.report.verdict_view import FAIL, _facts, _needed_undo, word_of
+from chaosblink.report.verdict_view import FAIL
 
 _IN_HEADLINE = (
     *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),
@@ -70,20 +70,20 @@ class Diagnosis:
 
 def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
     """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
-    found, left = [], [pair for pair in judged if word_of(pair[0]) == FAIL]
+    found, left = [], [each for each in map(ruling, judged) if each.verdict == FAIL]
     for checkers, explain in _TOPICS:
-        broken = [pair for name in checkers for pair in left if pair[1].checker == name]
+        broken = [each for name in checkers for each in left if each.checker == name]
         if not broken or not rounds:
             continue
         one, covered = _worst_round(broken[0], rounds), list(broken)
         if checkers is harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
-            covered += [pair for pair in left if pair[1].checker in harms.LEADERS]
-        left = [pair for pair in left if pair not in covered]
+            covered += [each for each in left if each.checker in harms.LEADERS]
+        left = [each for each in left if each not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
         if checkers is harms.SERVICE:
             told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
-        likely = advice_for(settings, broken, rounds)
+        likely = advice_for(settings, [each.source for each in broken], rounds)
         advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
         found.append(
@@ -95,20 +95,20 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
                 fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
                 also=also if covered == broken else [*also, "the old leader kept leading"],
                 likely_settings=[*map(str, likely)],
-                promises=[promise.id for _, promise in covered],
+                promises=[each.source[1].id for each in covered],
             )
         )
     return found
 
 
-def _worst_round(broken: Judged, rounds: Sequence[RoundFigures]) -> RoundFigures:
+def _worst_round(broken: Ruling, rounds: Sequence[RoundFigures]) -> RoundFigures:
     """Return the round with the highest figure among those that broke a promise. One without a figure never ended."""
-    figures = dict(zip((one.recorded.number for one in rounds), broken[0]["measured"].get("rounds", ()), strict=False))
-    return max(_named(broken[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
+    figures = dict(zip((one.recorded.number for one in rounds), broken.rounds, strict=False))
+    return max(_named(broken.source[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
 
 
-def _data(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
-    stores = one.recorded.stores(str(broken[1].arguments.get("stores", "all")))
+def _data(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+    stores = one.recorded.stores(broken.stores or "all")
     happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
     both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
     fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if both else []
@@ -118,19 +118,19 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) 
         step = "Check that a write is acknowledged only after a second server has stored it."
     else:
         step = "Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."
-    if not happened and broken[1].checker not in harms.READS:
+    if not happened and broken.checker not in harms.READS:
         happened = _reason(broken, one)
     evidence = _file(one, LOST_WRITES, WALL_EVENTS)
     return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
 
 
-def _service(broken: Judged, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _service(broken: Ruling, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
     explanation, stages = explained(downtime)
-    is_single_point = broken[1].checker == CHECKER
+    is_single_point = broken.checker == CHECKER
     if in_time := _in_time(broken, downtime):
         explanation, stages = "", []
     happened = [*_reason(broken, one), *_failed_requests(broken, one, stages)]
-    if _needed_undo(broken[0]):
+    if broken.needed_undo:
         happened.insert(0, "Service returned only when the test ended the fault.")
     if explanation and downtime.worst:
         happened.insert(0, _divided(downtime.worst, stages, mark="") if stages else explanation)
@@ -138,7 +138,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime[RoundFigures]
     obstacles = one.evidence.obstacles
     end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
     accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
-    is_about_logins = broken[1].checker == "logins" or LOGIN in broken[1].arguments.get("paths", ())
+    is_about_logins = broken.checker == "logins" or LOGIN in broken.paths
     logins = one.evidence.logins if is_about_logins else None
     changes, next_step = (logins.causes, logins.next_step) if logins and not is_single_point else ([], "")
     if accounted:
@@ -159,12 +159,12 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime[RoundFigures]
     )
 
 
-def _in_time(broken: Judged, downtime: Downtime[RoundFigures]) -> bool:
+def _in_time(broken: Ruling, downtime: Downtime[RoundFigures]) -> bool:
     """Return whether the time without writes has no part in a finding."""
-    return downtime.in_time and broken[1].checker != CHECKER
+    return downtime.in_time and broken.checker != CHECKER
 
 
-def _with_other_clients(told: Diagnosis, broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
+def _with_other_clients(told: Diagnosis, broken: Ruling, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
     """Say if our own writes were quicker. If only the application never returned, the servers explain nothing."""
     if not (outage := application.left_behind(broken, judged, one)):
         quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(judged, [one])[0]) else []
@@ -186,7 +186,7 @@ def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
     )
 
 
-def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _missing_server(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         causes=[*map(_sentence, one.evidence.obstacles)],
@@ -197,7 +197,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime[Round
     )
 
 
-def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _leader_changes(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         logged=clues.most_severe(one.recorded, calm_ms=one.evidence.calm_ms),
@@ -214,20 +214,20 @@ _TOPICS = (
 )
 
 
-def _reason(broken: Judged, one: RoundFigures) -> list[str]:
-    facts = [fact for fact in _facts(broken[0]) if fact.get("round") == one.recorded.number]
+def _reason(broken: Ruling, one: RoundFigures) -> list[str]:
+    facts = [fact for fact in broken.facts() if fact.get("round") == one.recorded.number]
     news = [fact["text"] for fact in facts if not is_about(fact, *_IN_HEADLINE)]
     return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
 
 
-def _failed_requests(broken: Judged, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
+def _failed_requests(broken: Ruling, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
     """Yield the clients' most frequent error, preferably from the time that nothing else explains."""
     unexplained = [each for each in stages if each.unexplained]
     said = Counter(text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms)
     if said:
         yield f'Clients were told "{said.most_common(1)[0][0]}".'
         return
-    paths = [one.recorded.named(path) for path in broken[1].arguments.get("paths", ())]
+    paths = [one.recorded.named(path) for path in broken.paths]
     quotes = {text for _, text in one.evidence.errors}
     for path, _, reason, count in one.errors:
         if reason and (LOGIN if path == LOCUST else path) in paths:
@@ -264,10 +264,10 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
     )
 
 
-def _higher_limit(broken: Judged) -> str:
+def _higher_limit(broken: Ruling) -> str:
     """Name the key that holds the limit, unless no limit would help."""
-    row, promise = broken
-    if not promise.bound_key or _needed_undo(row) or not harms.exceeded(row):
+    _, promise = broken.source
+    if not promise.bound_key or broken.needed_undo or not broken.exceeded:
         return ""
     return f"If that time is acceptable, raise `{promise.bound_key}` in your --platform file."
 

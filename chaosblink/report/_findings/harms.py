@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.judgement._impact.downtime import downtimes
 from chaosblink.judgement._impact.measured import total
-from chaosblink.judgement._impact.rulings import Judged, ruling
+from chaosblink.judgement._impact.rulings import Ruling
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import What, is_about, names, seconds
 from chaosblink.report._cells.answer import AFTER
 from chaosblink.report._cells.data import allowed
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import victims_of
-from chaosblink.report.verdict_view import Row, _facts, counted
+from chaosblink.report.verdict_view import counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
 DATA = {
@@ -38,48 +38,38 @@ LEADERS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more o
 SERVERS = {"redundancy": "a server {back}"}
 
 
-def harm(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
+def harm(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
     """Return the harm as a clause, with the figure that broke the limit."""
-    row, promise = broken
-    limit, worst = seconds(row.get("bound")), row["measured"].get("max")
-    took = f"{seconds(worst)}{AFTER.get(promise.checker, '')} (limit {limit})"
-    ended = worst is not None and None not in row["measured"].get("rounds", ())
-    late = [fact for fact in _facts(row) if not is_about(fact, What.UNUSED_LIBRARY)]
+    limit = seconds(broken.bound)
+    took = f"{seconds(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
+    late = [fact for fact in broken.facts() if not is_about(fact, What.UNUSED_LIBRARY)]
     libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.get("clients", ())))
-    worst_facts = [fact for fact in _facts(row) if fact.get("ms") == worst]
+    worst_facts = [fact for fact in broken.facts() if fact.get("ms") == broken.worst]
     is_unsteady = worst_facts and all(is_about(fact, What.UNSTEADY) for fact in worst_facts)
     down = f"did not recover for good within {limit}" if is_unsteady else f"were down for {took}"
-    return (DATA | SERVICE | LEADERS | SERVERS)[promise.checker].format(
-        loss=_loss(broken, rounds) if promise.checker in DATA else "",
+    return (DATA | SERVICE | LEADERS | SERVERS)[broken.checker].format(
+        loss=_loss(broken, rounds) if broken.checker in DATA else "",
         victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
         clients=_clients(broken, rounds),
         libraries=f" ({names(libraries)})" if libraries else "",
-        down=down if ended else f"did not recover (limit {limit})",
-        back=f"was missing for {took}" if exceeded(row) else f"was not back in service within {limit}",
+        down=down if broken.ended else f"did not recover (limit {limit})",
+        back=f"was missing for {took}" if broken.exceeded else f"was not back in service within {limit}",
     )
 
 
-def exceeded(row: Row) -> bool:
-    """Return whether every round has a figure, and the highest is above the limit."""
-    figures = row["measured"].get("rounds") or [None]
-    return None not in figures and bool(max(figures) > (row.get("bound") or 0))
-
-
-def _clients(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
-    paths = broken[1].arguments.get("paths", [])
-    if own := [store_of(path).removeprefix(OWN_PATH) for path in paths if path.startswith(OWN_PATH)]:
+def _clients(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+    if own := [store_of(path).removeprefix(OWN_PATH) for path in broken.paths if path.startswith(OWN_PATH)]:
         return f"requests to {names(own)}"
-    if LOGIN not in paths:
-        return "reads" if all(path.endswith("/read") for path in paths) else "writes"
-    return "logins" if len(paths) == 1 or downtimes([broken], rounds)[0].in_time else "writes or logins"
+    if LOGIN not in broken.paths:
+        return "reads" if all(path.endswith("/read") for path in broken.paths) else "writes"
+    return "logins" if len(broken.paths) == 1 or downtimes([broken.source], rounds)[0].in_time else "writes or logins"
 
 
-def _loss(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
-    row, promise = broken
-    chosen = str(promise.arguments.get("stores", "all"))
+def _loss(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+    chosen = broken.stores or "all"
     stores = total([each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)])
     where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
-    terms = f" (allowed: {allowed(ruling(broken))})" if promise.checker == "bounded_loss" else ""
+    terms = f" (allowed: {allowed(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
         (stores.lost, "acknowledged write", f"lost{where}{terms}"),
         (stores.phantom, "write", "stored although refused or never sent"),
@@ -88,6 +78,6 @@ def _loss(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
     said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
     return ", and ".join(said) or (
         "existing data has vanished"
-        if _facts(row, What.VANISHED)
+        if broken.facts(What.VANISHED)
         else "a server's data differs from what was acknowledged"
     )
