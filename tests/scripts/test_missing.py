@@ -1,8 +1,12 @@
 """On a machine that lacks something, one line says what to type."""
 
+import hashlib
 import os
+import runpy
 import shutil
 import subprocess
+import sys
+import zipfile
 
 import pytest
 
@@ -93,3 +97,18 @@ def test_the_container_uses_the_engine_that_answers_and_fails_with_its_run(progr
     done = make("chaos-container", "ROUNDS=3")
     assert "3 rounds: run --rm --init --privileged --env ROUNDS" in done.stdout
     assert "Error 7" in done.stderr
+
+
+def test_a_python_without_pip_gets_the_pinned_one(tmp_path, capsys):
+    add_pip = runpy.run_path(str(ROOT / "scripts/install_tox.py"))["add_pip"]
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv"], check=True)
+    python, wheel = tmp_path / "venv/bin/python", tmp_path / "pip.whl"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        archive.writestr("pip/__main__.py", "print('pinned')")
+    add_pip.__globals__["PIP"] = wheel.as_uri()
+    with pytest.raises(SystemExit, match="2"):
+        add_pip(python)
+    assert "wrong checksum" in capsys.readouterr().err
+    add_pip.__globals__["PIP_SHA256"] = hashlib.sha256(wheel.read_bytes()).hexdigest()
+    add_pip(python)
+    assert subprocess.check_output([python, "-m", "pip"], text=True) == "pinned\n"
