@@ -196,7 +196,7 @@ class Vault:
                 values[ADMIN_TOKEN] = own
                 self._until_all_vote(door, own)
         _secrets.store(self._api, self.part.namespace, ACCOUNT, values)
-        self._progress(f"created Vault's engine {mount}, and a token in the Secret {ACCOUNT}")
+        self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
         return {"secret": ACCOUNT, "mount": mount, **({"host": door.host} if door.ca else {})}
 
     def _until_all_vote(self, door: Door, token: str) -> None:

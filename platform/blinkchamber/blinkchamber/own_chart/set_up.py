@@ -124,7 +124,7 @@ class SetUp:
         if self._is_ours(content, IDENTITY):
             part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
             content[IDENTITY] |= _zitadel.set_up(self._api, part, _zitadel.administrator(self._api, part), knows_issuer)
-            self._progress(f"created {_zitadel.USERS} test users in ZITADEL, and one has logged in")
+            self._progress(f"ZITADEL has {_zitadel.USERS} test users, and one has logged in")
         return content
 
     def _is_ours(self, content: Json, kind: str) -> bool:
