@@ -88,7 +88,9 @@ def running(folder, count, **options):
 @pytest.mark.parametrize("way", ["secured", "retry_join"])
 def test_every_server_is_opened_and_the_token_writes_only_below_chaos(tmp_path, way, auto_unseal):
     with running(tmp_path, 3, auto_unseal=auto_unseal, **{way: True}) as servers:
-        entry = servers.set_up().platform()["vault"]
+        content = servers.set_up().platform()
+        entry = content["vault"]
+        assert ("vault-auto-unseal" in content.get("rules_off", {})) != auto_unseal
         assert not any(servers.seal(name)["sealed"] for name in servers.addresses)
         token = servers.shop.held(entry["secret"])["token"]
         members = servers.ask("vault-0", "sys/storage/raft/configuration", token).json()["data"]["config"]["servers"]

@@ -20,6 +20,7 @@ from chaosblink import subject
 from chaosblink.components.conformance import RULES_OFF
 from chaosblink.environment import SUMMARY_FOLLOWS
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.rule_results import OFF
 from chaosblink.platforms import path_keys
 from chaosblink.platforms._charts import identity, reading
 from chaosblink.platforms.kubernetes.api import Json
@@ -116,7 +117,7 @@ def _test(
     progress("applying the conformance rules")
     readiness = findings.conformance(made.kind.name, file)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
-    live = {one.rule for one in readiness.results}
+    live = {one.rule for one in readiness.results if one.status != OFF}
     warnings = [*made.notes, *(line for rule, line in made.plan.findings.items() if rule not in live)]
     words = shlex.join(_words(made.plan.request))
     found = findings.Findings(chart, readiness, warnings, f"chaosblink run {words}")

@@ -12,6 +12,7 @@ import yaml
 
 from blinkchamber.own_chart import _pods, _secrets, _vault, _zitadel
 from chaosblink import components, scalars, schemas, yaml_files
+from chaosblink.components.conformance import RULES_OFF
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import path_keys, platform_file
 from chaosblink.platforms.kubernetes import described, inventory
@@ -26,6 +27,8 @@ Progress = Callable[[str], None]
 VAULT, IDENTITY, SENTINEL = "vault", "identity", "sentinel"
 OPENS_WITHIN_S = 180.0
 """Seconds for Vault to open once the chart is installed."""
+_UNSEALED_BY_US = {"vault-auto-unseal": "The seal is Shamir's. Here the suite unseals; in production, someone must"}
+"""The rule would pass because of our own `after_start`, which says nothing about the chart."""
 
 
 def read_corrections(file: Path | None) -> Json:
@@ -119,8 +122,9 @@ class SetUp:
             vault = self._use_vault(content)
             account = vault.account() if self._is_ours(content, VAULT) else {}
             content[VAULT] = _merged(content[VAULT], account)
-            if AFTER_START not in (self._corrections.get(VAULT) or {}):
-                content[VAULT] = _merged(content[VAULT], vault.after_start())
+            if AFTER_START not in (self._corrections.get(VAULT) or {}) and (unsealing := vault.after_start()):
+                content[VAULT] = _merged(content[VAULT], unsealing)
+                content[RULES_OFF] = _UNSEALED_BY_US | content.get(RULES_OFF, {})
         if self._is_ours(content, IDENTITY):
             part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
             content[IDENTITY] |= _zitadel.set_up(self._api, part, _zitadel.administrator(self._api, part), knows_issuer)
