@@ -1,7 +1,7 @@
 """Completes an experiment from a method in `experiments/methods/` and the platform's description.
 
 A method is written once for all components. Its file has the steps that inject the fault, and says how the fault
-ends. The steady state, the hold, the revert and the wait for redundancy are added here (docs/reference/experiments.md).
+ends. The steady state, the hold, the revert and the wait for redundancy are added here (experiments/README.md).
 """
 
 from __future__ import annotations

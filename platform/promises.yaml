@@ -4,7 +4,7 @@
 # The engine's promises are in chaosblink/judgement/promises.yaml. An entry that has the id of one of them, or is
 # `like` one of them or an entry above, says only what differs. It is about the component under fault unless it or its
 # model names another.
-# docs/reference/experiments.md explains the keys, and the tags by which a promise finds its experiments.
+# docs/reference/experiments.md explains the keys, and experiments/README.md the tags that select experiments.
 
 # The row of the owner's document from which a component's promises come, unless an entry names its own `source`.
 sources:

@@ -83,9 +83,8 @@ def section(name: str) -> Iterator[str]:
     yield f"### {name}"
     if arguments := command.collect_usage_pieces(context)[1:]:
         yield f"`chaosblink {name} [OPTIONS] {' '.join(arguments)}`"
-    paragraphs = inspect.cleandoc(command.help or "").split("\n\n")
-    for paragraph in [f"{paragraphs[0]} [Details](../{GUIDES[name]})."] if name in GUIDES else paragraphs:
-        yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
+    purpose = inspect.cleandoc(command.help or "").partition("\n\n")[0]
+    yield markdown(f"{purpose} [Details](../{GUIDES[name]})." if name in GUIDES else purpose)
     common = [flag for flag, row in options(name).items() if flag in SHARED or shared().get(flag) == row]
     if own := [row for flag, row in options(name).items() if flag not in common]:
         yield table("option", own)
