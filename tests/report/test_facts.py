@@ -216,3 +216,11 @@ def test_the_sentences_of_earlier_releases_are_still_understood():
     assert not _releases.omitted(promise | {"on_hosts": None, "bound_key": None})
     assert _releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
     assert _releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
+
+
+def test_the_cells_of_an_earlier_summary_get_their_flags():
+    unmeasured = {"measured": "not measured", "promised": "8 s", "verdict": "unknown"}
+    unlimited = {"measured": "up to 9 s", "promised": "nothing", "verdict": "not run", "limit": "no limit"}
+    [fault] = _releases.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
+    flags = {name: (cell["is_measured"], cell["is_unlimited"]) for name, cell in fault.items()}
+    assert flags == {"data": (False, False), "writes": (True, True)}
