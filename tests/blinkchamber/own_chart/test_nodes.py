@@ -33,7 +33,7 @@ def release(replicas=3, resources=None, claims=(), **pod):
         (release(4, topologySpreadConstraints=[OWN | {"maxSkew": 1}]), 4),
         (release(4, topologySpreadConstraints=[OWN | {"whenUnsatisfiable": "ScheduleAnyway"}]), 3),
         (release(5, {"requests": {"cpu": "2"}}), 5),
-        (release(3, {"limits": {"cpu": "3200m"}}), 4),  # the control plane has less room
+        (release(3, {"limits": {"cpu": "3500m"}}), 4),  # the control plane has less room
         (release(6, {"requests": {"memory": "7Gi"}}), 3),
     ],
 )

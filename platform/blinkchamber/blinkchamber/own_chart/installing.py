@@ -27,6 +27,7 @@ from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing
 from chaosblink.platforms.kubernetes.listing import ready
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.state import write_private
 from chaosblink.waiting import require
 
 if TYPE_CHECKING:
@@ -52,8 +53,8 @@ class Installation:
         self.watch = Watch(kind.api, None if kind.is_new else self._namespaces, progress)
         self.notes: list[str] = []
         """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
-        self.files: dict[str, str] = {}
-        """Texts that are saved beside the logs, by their names."""
+        self.platform_file = ""
+        """The guesses, which are saved beside the logs."""
         self._made: list[str] = []
         self._vault_was_open = False
 
@@ -103,7 +104,9 @@ class Installation:
         """Save the pods' logs and the events, unless the cluster does not answer."""
         folder = RUNS.with_name("chart-logs") / f"{time.strftime('%Y%m%d-%H%M%S')}-{self.kind.name}"
         try:
-            self.watch.save(folder, self.files)
+            self.watch.save(folder)
+            if self.platform_file:
+                write_private(folder / "platform.yaml", self.platform_file.encode())
         except (PlatformError, OSError) as error:
             self._progress(f"warning: the pods' logs could not be saved: {error}")
         else:

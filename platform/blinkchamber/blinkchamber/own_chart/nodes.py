@@ -39,7 +39,7 @@ class Size(NamedTuple):
         return Size(self.cores - other.cores, self.gib - other.gib)
 
 
-_ON_CONTROL_PLANE, _ON_WORKER = Size(1.1, 0.5), Size(0.45, 0.5)
+_ON_CONTROL_PLANE, _ON_WORKER = Size(0.6, 0.5), Size(0.4, 0.5)
 """Upper limits for what Kubernetes' own pods and our agent request on a node."""
 
 

@@ -100,7 +100,7 @@ def _install(made: Installation, name: str, corrections: Json, progress: Progres
     made.admit_suite()
     content = set_up.platform()
     write_private(file := kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml", as_text(content).encode())
-    made.files["platform.yaml"] = as_text(path_keys.without_header_values(content))
+    made.platform_file = as_text(path_keys.without_header_values(content))
     return file
 
 

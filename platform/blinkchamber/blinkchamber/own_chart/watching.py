@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
@@ -33,6 +34,8 @@ TROUBLES = {
     Why.CRASHES: (120, "correct it, or turn that part off in a further values file"),
 }
 """For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
+_PLAIN = re.compile("(?i)(user(name)?|dbname|database|host|port|mount|issuer)$")
+"""Keys of Secrets whose values are names. Removing those would garble the names of pods."""
 _SHOWN_EVERY_S, _SHOWN, _LOG_LINES, _TAIL = 10, 6, 1000, 15
 
 
@@ -112,14 +115,15 @@ class Watch:
         with suppress(PlatformError):
             for one in self.listed(CORE, "secrets", fieldSelector="type!=helm.sh/release.v1"):
                 held = self._api.secret(one["metadata"]["namespace"], one["metadata"]["name"])
-                found |= {value.decode(errors="replace").strip() for value in held.values()}
+                found |= {
+                    value.decode(errors="replace").strip() for key, value in held.items() if not _PLAIN.search(key)
+                }
         return {value for value in found if len(value) >= SHORTEST}
 
-    def save(self, folder: Path, further: dict[str, str]) -> None:
-        """Write the pods' states, the events, the end of each container's log and further files, without secrets."""
+    def save(self, folder: Path) -> None:
+        """Write the pods' states, the events and the end of each container's log, all without secrets."""
         known, pods = self.secrets(), self.pods()
         texts = {
-            **{name: [content] for name, content in further.items()},
             "pods.txt": [
                 f"{text(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
             ],
