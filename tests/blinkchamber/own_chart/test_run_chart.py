@@ -1,8 +1,11 @@
 """`run --chart` with real Helm for the reading, and a mock in place of the cluster, its scripts and the run's Job."""
 
 import datetime
+import inspect
 import json
 import os
+import runpy
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -20,6 +23,7 @@ from blinkchamber.own_chart import cluster, faults, findings, images, installing
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.rule_results import FAIL, PASS, RuleResult
+from chaosblink.locations import PLATFORM
 from chaosblink.report._readiness import Readiness
 from chaosblink.runs import from_job, run_folder
 from tests.support import synthetic_run
@@ -88,7 +92,9 @@ class World:
 
     def job(self, _api, _job, _folder, _progress, amend):
         self.step("run")
-        folder = synthetic_run.build(self.folder / "runs/1", ["redis-master-kill"], rounds=1)
+        folder = synthetic_run.build(
+            self.folder / "runs" / str(self.steps.count("run")), ["redis-master-kill"], rounds=1
+        )
         amend([folder])
         return 0, [folder]
 
@@ -210,6 +216,21 @@ def test_a_pod_that_was_made_before_vaults_injector_is_replaced(world):
     assert world.ask().exit_code == 0
     assert early not in world.pods
     assert "were replaced" in (world.folder / "runs/1/index.html").read_text()
+
+
+def test_bitnamis_charts_get_a_new_installation_for_each_experiment(world):
+    for name in ("postgresql-ha", "redis", "common"):
+        shutil.copytree(world.folder / "shop", world.folder / name)
+        (world.folder / name / "charts").mkdir()
+        (world.folder / name / "templates/db.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
+    command = runpy.run_path(str(PLATFORM / "upstream/bitnami/measure.py"))["main"]
+    reported = {}
+    inspect.unwrap(command.callback).__globals__["report"] = lambda name, _, runs: reported.update({name: runs}) or []
+    words = ["owner", "--charts", str(world.folder), "redis-master-kill", "redis-master-freeze"]
+    done = CliRunner().invoke(command, words)
+    assert done.exit_code == 0, done.output
+    assert world.steps == ["create", "build", *["install", "allow", "run", "uninstall"] * 2, "delete"]
+    assert len(reported["bitnami-owner-redis"]) == 2
 
 
 def test_an_interrupted_script_leaves_no_process(tmp_path):
