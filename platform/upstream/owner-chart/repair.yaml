@@ -3,8 +3,9 @@
 #   chaosblink conformance --chart . --release blinkchamber-prod --namespace blinkchamber-prod \
 #     -f environments/production/values.yaml -f repair.yaml
 #
-# It is untested on a cluster. First create the Secrets that this command lists as expected, except `login-client`,
-# which ZITADEL makes. Install without `--wait`: Helm would wait for ZITADEL before it runs the Jobs that set it up.
+# README.md tests it on kind. Elsewhere, first create the Secrets that this command lists as expected, except
+# `login-client`, which ZITADEL makes. Install without `--wait`: Helm would wait for ZITADEL before it runs the Jobs
+# that set it up.
 # A `null` removes a value that no template reads. It is better to delete those from their own files.
 
 mailu: {enabled: false} # its `common` library breaks postgresql-ha
@@ -56,14 +57,18 @@ vault:
             }
             {{- end }}
           }
+          {{- if .Values.server.extraSecretEnvironmentVars }}
           seal "awskms" {}
+          {{- end }}
           service_registration "kubernetes" {}
 
 # The servers take their passwords from their charts' Secrets. Vault starts empty in the same release, and an injected
 # password would reach only some of the programs that must share it.
 postgresql-ha:
+  global: {security: {allowInsecureImages: true}} # Bitnami has moved its images, and the chart refuses other names
   persistence: {size: 100Gi}
   postgresql:
+    image: {repository: bitnamilegacy/postgresql-repmgr}
     primary: null
     readReplicas: null
     pgpool: null
@@ -80,6 +85,7 @@ postgresql-ha:
         GRANT pg_monitor TO sr_check_user;
         ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ("blinkchamber-prod-postgresql-ha-postgresql-0", "blinkchamber-prod-postgresql-ha-postgresql-1", "blinkchamber-prod-postgresql-ha-postgresql-2")';
   pgpool:
+    image: {repository: bitnamilegacy/pgpool}
     podAnnotations: null
     extraVolumeMounts: []
     resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {cpu: 1, memory: 2Gi}}
@@ -95,6 +101,7 @@ postgresql-ha:
       - {name: PGPOOL_CONNECT_TIMEOUT, value: "3000"}
 
 redis:
+  image: {repository: bitnamilegacy/redis}
   # With Sentinels, every server takes the values under `replica`.
   master:
     replicaCount: null
@@ -110,7 +117,11 @@ redis:
     configuration: |
       min-replicas-to-write 1
       min-replicas-max-lag 2
-  sentinel: {replicaCount: null, downAfterMilliseconds: 5000, failoverTimeout: 15000}
+  sentinel:
+    image: {repository: bitnamilegacy/redis-sentinel}
+    replicaCount: null
+    downAfterMilliseconds: 5000
+    failoverTimeout: 15000
   pdb: {create: true, minAvailable: 2}
 
 zitadel:
@@ -125,8 +136,11 @@ zitadel:
       topologyKey: kubernetes.io/hostname
       whenUnsatisfiable: ScheduleAnyway
       labelSelector: {matchLabels: {app.kubernetes.io/name: zitadel, app.kubernetes.io/component: start}}
-  initJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}}
-  setupJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}}
+  # The first Job fails until PostgreSQL and PgPool have started.
+  initJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}, backoffLimit: 10, activeDeadlineSeconds: 900}
+  setupJob:
+    annotations: {helm.sh/hook: "post-install,pre-upgrade"}
+    machinekeyWriter: {image: {repository: alpine/k8s, tag: 1.33.4}} # later versions of the chart use this repository
   env:
     - name: ZITADEL_DATABASE_POSTGRES_ADMIN_PASSWORD
       valueFrom: {secretKeyRef: {name: blinkchamber-prod-postgresql-ha-postgresql, key: password}}

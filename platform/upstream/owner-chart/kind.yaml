@@ -1,0 +1,32 @@
+# What must differ from production on kind. It comes after repair.yaml; README.md has the command.
+
+# The test uses none of these. kind has its own volumes, and the clients reach ZITADEL's Service directly.
+cert-manager: {enabled: false}
+ingress-nginx: {enabled: false}
+longhorn: {enabled: false}
+monitoring: {enabled: false}
+videoStorage: {enabled: false}
+
+# Production requests eleven cores. The limits stay.
+vault:
+  server:
+    resources: &small {requests: {cpu: 100m, memory: 128Mi}}
+    ha: {replicas: 3} # each needs a node of its own
+    extraSecretEnvironmentVars: [] # there is no KMS, so the seal is Shamir's, and the suite unseals
+postgresql-ha:
+  postgresql: {resources: *small}
+  pgpool: {resources: *small}
+redis:
+  replica: {resources: *small}
+zitadel:
+  resources: *small
+  zitadel:
+    configmapConfig:
+      ServicePing: {Enabled: false} # a test does not report to ZITADEL's makers
+      SystemDefaults: {PasswordHasher: {Hasher: {Cost: 10}}} # with the default of 14, a login takes a core for 1 s
+      # The suite creates its application and users as this administrator.
+      FirstInstance:
+        Org:
+          Machine:
+            Machine: {Username: iam-admin, Name: Administrator}
+            MachineKey: {Type: 1, ExpirationDate: "2099-01-01T00:00:00Z"}
