@@ -73,6 +73,13 @@ postgresql-ha:
     readReplicas: null
     pgpool: null
     containerCommand: null
+    # /tmp outlives a killed container, and repmgrd refuses to start while its old PID file names process 1.
+    command:
+      - bash
+      - -ec
+      - |
+        rm -f /tmp/repmgrd.pid
+        exec /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh /opt/bitnami/scripts/postgresql-repmgr/run.sh
     podAnnotations: null
     extraEnvVars: []
     extraVolumes: []
@@ -83,6 +90,7 @@ postgresql-ha:
     initdbScripts:
       safest.sql: |
         GRANT pg_monitor TO sr_check_user;
+        ALTER SYSTEM SET wal_log_hints = on; -- for pg_rewind
         ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ("blinkchamber-prod-postgresql-ha-postgresql-0", "blinkchamber-prod-postgresql-ha-postgresql-1", "blinkchamber-prod-postgresql-ha-postgresql-2")';
   pgpool:
     image: {repository: bitnamilegacy/pgpool}
