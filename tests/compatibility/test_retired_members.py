@@ -20,6 +20,7 @@ from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.method_settings import Description
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.report.chart_round import Window
+from chaosblink.report.figures import RoundFigures
 from chaosblink.runs import experiment, file_choice, for_platform, from_job, plan
 from chaosblink.runs.streams import Streams
 
@@ -163,3 +164,8 @@ def test_the_earlier_ways_to_ask_for_a_refusal_still_answer():
         assert from_job.refused(jump) == "clock-jump needs a platform that BlinkChaos has deployed"
     with pytest.warns(DeprecationWarning, match="runs.refusals.lacking"):
         assert file_choice.lacking(delay, Parts({})) == "the platform file describes no redis"
+
+
+def test_the_figures_of_a_round_take_their_arguments_in_the_released_order():
+    figures = RoundFigures(*range(24))
+    assert (figures.hits, figures.kinds_of_writes, figures.course, figures.libraries) == (13, 14, 18, 23)
