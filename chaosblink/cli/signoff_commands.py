@@ -25,6 +25,7 @@ FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 clear_errors = clear_errors_of("chaosblink", "nothing was changed")
 _IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
+_TAG = re.compile(r"(:[^/@]*)?(@.*)?$")
 _LISTED, _LONGEST = 3, 400
 """Without `--verbose`: the most lines of a list, and the most characters of a line that sums something up."""
 
@@ -299,8 +300,10 @@ def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[
 
 
 def _ran(scope: Scope, image: str) -> bool:
-    """Return whether an image with this digest ran. Its name does not matter, because registries mirror images."""
-    return any(image.rpartition("@")[2] in digests for digests in scope.images.values())
+    """Return whether an image with this digest ran, under this name if it has one. The tag may be left out."""
+    wanted, _, digest = image.rpartition("@")
+    fitting = [name for name in scope.images if wanted in ("", name.partition("@")[0], _TAG.sub("", name))]
+    return any(digest in scope.images[name] for name in fitting)
 
 
 def _waivers(decision: Decision) -> Iterator[str]:

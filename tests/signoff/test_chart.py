@@ -3,6 +3,7 @@
 import json
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -114,8 +115,24 @@ def test_a_packaged_chart_matches_its_folder(run):
     assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
 
 
+@pytest.mark.usefixtures("at_hand")
+def test_a_sub_chart_beside_its_own_archive_counts():
+    subprocess.run([helm.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    before = identity.identify(helm.Chart("shop"))
+    write(Path(), {"shop/charts/cache/start.sh": "serve --fast\n"})
+    assert identity.identify(helm.Chart("shop")).files != before.files
+
+
+@pytest.mark.parametrize(("one", "other"), [('"089"', "089"), ('"y"', "y"), ("1:30", "90"), ("{}", "[]")])
+def test_values_count_as_helm_reads_them(at_hand, one, other):
+    write(at_hand, {"one.yaml": f"tag: {one}\n", "other.yaml": f"tag: {other}\n"})
+    assert len({identity.identify(helm.Chart("shop", (file,))).values for file in ("one.yaml", "other.yaml")}) == 2
+
+
 def test_an_image_is_required_by_its_digest(run):
-    call(0, "verify", run, "--image", f"mirror/web@{DIGEST}")
+    call(0, "verify", run, "--image", DIGEST, "--image", f"web@{DIGEST}", "--image", f"web:1@{DIGEST}")
+    for other in ("web:2", "cache:1"):
+        assert "did not run" in call(1, "verify", run, "--image", f"{other}@{DIGEST}")
     assert "did not run" in call(1, "verify", run, "--image", f"web:1@{DIGEST[:-1]}1")
     assert "has no digest" in call(2, "verify", run, "--image", "web:1")
 

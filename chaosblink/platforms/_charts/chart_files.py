@@ -31,11 +31,6 @@ class ChartFiles:
         names = {file.relative_to(path).as_posix(): file for file in found}
         return cls({name: file.read_bytes() for name, file in names.items() if _WANTED.search(name)})
 
-    @classmethod
-    def whole(cls, archive: bytes) -> ChartFiles:
-        """Return every file of an archive, not only its templates and defaults."""
-        return cls(_unpacked(archive, re.compile("")))
-
     def text(self, name: str) -> str:
         return self.files.get(name, b"").decode("utf-8-sig", "replace")
 
@@ -83,8 +78,8 @@ def _below(folder: Path) -> list[Path]:
     return [file for top in tops for file in (top, *top.rglob("*")) if file.is_file()]
 
 
-def _unpacked(archive: bytes, wanted: re.Pattern[str] = _WANTED) -> dict[str, bytes]:
+def _unpacked(archive: bytes) -> dict[str, bytes]:
     with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
         members = {one.name.partition("/")[2]: one for one in packed if one.isfile()}
-        opened = {name: packed.extractfile(one) for name, one in members.items() if wanted.search(name)}
+        opened = {name: packed.extractfile(one) for name, one in members.items() if _WANTED.search(name)}
         return {name: file.read() for name, file in opened.items() if file}

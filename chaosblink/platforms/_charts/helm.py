@@ -191,15 +191,17 @@ class Renderer:
         return None if done.returncode else done.stdout
 
     def as_helm_reads(self) -> dict[str, Any]:
-        """Return the user's values with those of `--set`, from a chart that only prints them."""
-        if not self._settings():
-            return self.given
+        """Return the user's values with those of `--set`."""
+        return merged(self.given, self.printed_values()) if self._settings() else self.given
+
+    def printed_values(self) -> dict[str, Any]:
+        """Return the user's values from a chart that only prints them. Some versions of Helm leave out a null."""
         (echo := self._folder / "echo" / "templates").mkdir(parents=True, exist_ok=True)
         (echo.parent / "Chart.yaml").write_text("apiVersion: v2\nname: echo\nversion: 1.0.0\n")
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
         if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
-        return merged(self.given, at(_documents(done.stdout, "the values")[0][1], "all"))
+        return at(_documents(done.stdout, "the values")[0][1], "all")
 
     def pinned(self) -> Chart:
         """Return the rendered chart as local files that can be read again while `folder` exists."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import hashlib
+import io
 import json
 import re
+import tarfile
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -20,8 +22,8 @@ from chaosblink.platforms._charts.helm import Chart, Renderer, RenderError
 from chaosblink.platforms._charts.objects import each, text
 from chaosblink.platforms._charts.release import Release
 
-_LEFT_OUT = re.compile(r"Chart\.(yaml|lock)|(\.git|charts|reports)/.*")
-"""Files whose bytes are not in a chart's digest. Packaging rewrites Chart.yaml, and sub-charts have their own."""
+_LEFT_OUT = re.compile(r"(charts/[^/]+/)*(Chart\.lock|(\.git|reports)/.*)")
+"""The files that are not in a chart's digest."""
 _DIGEST = re.compile("sha256:[0-9a-f]{64}")
 _SHOWN = len("sha256:") + 12
 
@@ -57,11 +59,12 @@ def identify(chart: Chart) -> ChartIdentity:
             release = Release(objects.parse(renderer.render(), "the chart's render"), chart.namespace)
         except RenderError as error:
             raise PlatformError(f"the chart does not render: {error}; check its values") from None
-        files, values = ChartFiles.whole(renderer.archive()), _digest(renderer.as_helm_reads())
+        described = ChartFiles.read(renderer.path).data("Chart.yaml")
+        archive, values = renderer.archive(), _digest_of_values(renderer)
     servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
     images = sorted({text(box.spec, "image") for box in servers if not box.workload.operated})
-    name, version = (text(files.data("Chart.yaml"), key) for key in ("name", "version"))
-    return ChartIdentity(name, version, _digest_of(files), values, chart.release, chart.namespace, tuple(images))
+    name, version = text(described, "name"), text(described, "version")
+    return ChartIdentity(name, version, _digest_of(archive), values, chart.release, chart.namespace, tuple(images))
 
 
 def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
@@ -106,13 +109,23 @@ def _tested(identity: ChartIdentity, servers: str) -> str:
     return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 
 
-def _digest_of(chart: ChartFiles) -> str:
-    own = {
-        name: hashlib.sha256(data).hexdigest() for name, data in chart.files.items() if not _LEFT_OUT.fullmatch(name)
-    }
-    return _digest([chart.data("Chart.yaml"), own, {key: _digest_of(one) for key, one in chart.children().items()}])
+def _digest_of(archive: bytes) -> str:
+    """Return a digest of a packaged chart. A sub-chart that is there twice, as a folder and packed, counts twice."""
+    found = []
+    with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
+        for member in packed:
+            name = member.name.partition("/")[2]
+            if not _LEFT_OUT.fullmatch(name) and (file := packed.extractfile(member)):
+                found.append((name, hashlib.sha256(file.read()).hexdigest()))
+    return _digest(sorted(found))
+
+
+def _digest_of_values(renderer: Renderer) -> str:
+    """Return a digest of the values as Helm reads them, which is not as Python does for `089` or `y`."""
+    empty = [pair for pair in objects.flattened(renderer.as_helm_reads()) if pair[1] in (None, {})]
+    others = [pair for pair in objects.flattened(renderer.printed_values()) if pair[1] not in (None, {})]
+    return _digest(sorted(empty + others, key=lambda pair: pair[0]))
 
 
 def _digest(data: Any) -> str:
-    with_text_keys = json.loads(json.dumps(data, default=str))
-    return f"sha256:{hashlib.sha256(json.dumps(with_text_keys, sort_keys=True).encode()).hexdigest()}"
+    return f"sha256:{hashlib.sha256(json.dumps(data, sort_keys=True, default=str).encode()).hexdigest()}"
