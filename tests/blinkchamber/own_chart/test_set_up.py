@@ -63,6 +63,11 @@ def test_a_vault_that_is_left_out_of_the_test_is_still_opened(shop):
     assert servers.waits_for == "no server runs"
 
 
+def test_an_installation_without_a_vault_waits_for_none(shop):
+    (servers := set_up(shop, {})).advance()
+    assert (servers.waits_for, servers.vault_is_open) == ("", False)
+
+
 def test_another_secret_drops_the_guessed_keys(shop):
     shop.secret("mine", {"password": "b"})
     assert "keys" not in set_up(shop, {"redis": {"secret": "mine"}}).platform()["redis"]

@@ -75,8 +75,8 @@ class SetUp:
 
     @property
     def waits_for(self) -> str:
-        """Why Vault is not open; empty if it is."""
-        return self._vault.waits_for if self._vault else f"the namespace {self._namespace} has none of its servers"
+        """Why Vault is not open; empty if it is, or if there is none."""
+        return self._vault.waits_for if self._vault else ""
 
     def vault_variables(self) -> AbstractContextManager[dict[str, str]]:
         """Return a context in which these variables lead Vault's own command to the leader, as its administrator."""
