@@ -30,6 +30,8 @@ class Traits:
     """The victim dies, and no connection is reset."""
     holds_down: bool = False
     """The victim stays dead until the fault ends, even without the argument `stays_down`."""
+    disk: Literal["", "slow", "full"] = ""
+    """What it does to a disk. Its undo then waits until the victims work, which is not part of the fault."""
 
     done: str = ""
     """What happens to a victim, as in `killed`. With it, a platform file gets experiments that take servers away."""

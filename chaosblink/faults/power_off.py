@@ -2,28 +2,28 @@
 
 from __future__ import annotations
 
-import signal
 import socket
 import time
-from functools import partial
+from typing import Any
 
 from chaosblink._traits import Traits
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of
-from chaosblink.faults.isolate import FIRST_DROP_S, Isolate, first_drop
-from chaosblink.faults.kill import Kill
-from chaosblink.faults.pause import Pause
+from chaosblink.components.server import Deployment
+from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.faults.effect import FaultError, Needs
+from chaosblink.faults.isolate import FIRST_DROP_S, Isolate
 from chaosblink.instances import Instance
-from chaosblink.platforms import processes
-from chaosblink.platforms.interface import Supervised
 
 _SILENCE_S = 1.0
 """A kernel refuses a connection within a round trip, which takes less than this."""
 
 
 class PowerOff(Isolate):
-    """A partition and a kill. t0 is when all victims are told to stand still, just before both."""
+    """A partition and a kill. t0 is when the victims are told to stand still, just before both."""
 
     needs = Needs.NAMESPACES
+    name = "power-off"
+    leaves = (Left.PARTITION, Left.FROZEN, Left.DEAD)
+    stays_down = True
     traits = Traits(
         removes="server",
         sudden=True,
@@ -37,31 +37,24 @@ class PowerOff(Isolate):
         right="power-off",
     )
 
-    def __init__(self, target: Supervised) -> None:
+    def __init__(self, target: Any) -> None:
         super().__init__(target)
-        self._kill, self._pause = Kill(target, stays_down=True), Pause(target)
+        self.checks_clients = True
 
-    def inject(self, victims: list[Victim]) -> Effect:
-        """Return once every victim is dead, has lost packets, and has a network that reaches no peer."""
-        instances, asked = instances_of(self._target, victims), time.monotonic_ns()
-        for victim in victims:  # what a server sent behind the partition, its kernel would deliver afterwards
-            processes.send_to(victim.processes, signal.SIGSTOP)
-        for instance in instances:
-            self._target.isolate(instance)
-        cut, proof = time.monotonic_ns(), self._kill.inject(victims).proof
-        for instance, evidence in zip(instances, proof["victims"], strict=True):
-            self._check(instance)
-            evidence |= first_drop(instance.name, partial(self._target.dropped, instance), asked, FIRST_DROP_S, 0.05)
-        return Effect("power-off", victims, asked, proof | {"asked": asked, "signalled": asked, "cut": cut})
+    def hit(self, servers: Servers) -> Span:
+        asked = time.monotonic_ns()
+        servers.halt()  # what a server sent behind the partition, its kernel would deliver afterwards
+        cut = max(network.apply().latest for network in servers.networks)
+        servers.kill()
+        servers.check_clients()
+        for network in servers.networks:
+            network.prove_partition()
+            network.prove_drop(asked, FIRST_DROP_S)
+        return Span(asked, cut)
 
-    def revert(self, effect: Effect) -> None:
-        """Reconnect the victims and start them. One that an interrupted fault has only frozen resumes."""
-        super().revert(effect)
-        self._pause.revert(effect)
-        self._kill.revert(effect)
-
-    def residue(self, victims: list[Victim]) -> list[str]:
-        return [*super().residue(victims), *self._pause.residue(victims), *self._kill.residue(victims)]
+    def check_clients(self, _target: Deployment, instance: Instance) -> str:
+        remark = f"a forwarder still accepts connections for {instance.name}, so TCP timeouts cannot help there"
+        return remark if check_silent(instance) else ""
 
 
 def check_silent(instance: Instance) -> bool:

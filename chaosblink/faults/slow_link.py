@@ -7,40 +7,33 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Protocol
+from typing import Any
 
 from chaosblink import components
 from chaosblink._traits import Traits
 from chaosblink.components.server import Deployment
-from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
-from chaosblink.faults.isolate import ANSWER_S
+from chaosblink.faults._nearby_network import ANSWER_S
+from chaosblink.faults._server_fault import ServerFault
+from chaosblink.faults._verbs import Left, Servers, Span, reworded
+from chaosblink.faults.effect import FaultError, Needs, Victim, whole_number
 from chaosblink.faults.links import FIRST_DROP_S
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
-from chaosblink.platforms.hosts.shell import assigned, script
-from chaosblink.platforms.interface import Breakable
+from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.platforms.hosts.shell import script
 from chaosblink.waiting import until
 
 LONGEST_MS = 2000
-_HANDLE = "7cb0"
-"""The number of our qdisc in a pod."""
 
 
-class _Shaped(Breakable, Protocol):
-    def in_network(self, instance: Instance, commands: str) -> str:
-        """Run shell commands in an instance's own network and return their output; do nothing if it is gone."""
-
-    def has_own_network(self, instance: Instance) -> bool:
-        """Return whether an instance has a network that no other server uses."""
-
-    def spared(self) -> list[str]:
-        """Return the addresses that an instance reaches without its link, such as those of its node."""
-
-
-class Delay:
-    """A slow link, proven by netem's counter. t0 is the earliest moment at which a packet can be late."""
+class Delay(ServerFault):
+    """A slow link, proven by netem's counter and an answer's time. t0 is the earliest moment of a late packet."""
 
     needs = Needs.NAMESPACES
+    name = "delay"
+    leaves = (Left.RULES,)
+    checks_clients = True
+    script = script("netem")
     traits = Traits(
         builds_on=("isolate",),
         consent="A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
@@ -49,37 +42,47 @@ class Delay:
         right="delay",
     )
 
-    def __init__(self, target: _Shaped, ms: int = 100) -> None:
-        self._target, self._ms = target, whole_number("delay: ms", ms, 1, LONGEST_MS)
+    def __init__(self, target: Any, ms: int = 100) -> None:
+        super().__init__(target)
+        self.settings = {"ms": whole_number("delay: ms", ms, 1, LONGEST_MS)}
 
-    def inject(self, victims: list[Victim]) -> Effect:
-        """Slow the links down, and return once a packet of each victim has been held back."""
-        found = pairs(self._target, victims)
-        for _, instance in found:
-            if not self._target.has_own_network(instance):
-                raise FaultError(f"{instance.name} uses its node's network, so the whole node would be slow")
-            if lacking := self._run(instance, "lacks_netem"):
-                raise FaultError(f"{instance.name} needs {lacking}")
-            self._run(instance, "add_queues")
-        spared = [rules.Opening("tcp", address) for address in self._target.spared()]
-        cut = rules.NetworkCut("delay", [rules.OUTBOUND], [], [], for_proxies=spared, queue=f"{_HANDLE}:2")
-        asked = time.monotonic_ns()
-        for _, instance in found:
-            self._run(instance, f"{assigned(**cut.variables())}cut_off")
-        proofs = [victim.life | first_delay(each.name, partial(self._run, each)) for victim, each in found]
-        return Effect("delay", victims, asked, {"asked": asked, "ms": self._ms, "victims": proofs})
+    def variables(self, victim: Victim) -> dict[str, object]:
+        return {**self.settings, "handle": _handle(victim), "link_undo": "remove_delay", "link_traces": "delay_traces"}
 
-    def revert(self, effect: Effect) -> None:
-        for instance in instances_of(self._target, effect.victims):
-            self._run(instance, "remove_delay")
+    def prepare(self, servers: Servers) -> None:
+        for network in servers.networks:
+            network.plan_share([rules.OUTBOUND], queue=f"{_handle(network.victim)}:2")
+            if lacking := network.run("lacks_netem"):
+                raise FaultError(f"{network.victim.instance} needs {lacking}")
+            network.run("add_queues")
 
-    def residue(self, victims: list[Victim]) -> list[str]:
-        found = instances_of(self._target, victims)
-        return [f"{each.name}: {line}" for each in found for line in self._run(each, "delay_traces").splitlines()]
+    def hit(self, servers: Servers) -> Span:
+        applied = min(network.apply() for network in servers.networks)
+        servers.check_clients()
+        for network in servers.networks:
+            network.evidence |= first_delay(network.victim.instance, network.run)
+        return applied
 
-    def _run(self, instance: Instance, command: str) -> str:
-        variables = assigned(token="delay", tool="nft", handle=_HANDLE, ms=self._ms, spared_devices="lo")
-        return self._target.in_network(instance, f"{variables}{script('firewall')}{script('netem')}{command}")
+    def check_clients(self, target: Deployment, instance: Instance) -> str:
+        check_late(target, instance, self.settings["ms"])
+        return ""
+
+    def check_victims(self, victims: list[Victim], selector: str) -> None:
+        if len({each.place["network"].get("id", each.instance) for each in victims}) < len(victims):
+            raise FaultError(f"only one server of a machine can have a slow link at a time, and {selector} has several")
+
+    @classmethod
+    def host_lacks(cls, server: HostedServer) -> str:
+        try:
+            lacking = server.in_network(server.network(), f"spared_devices=lo\n{cls.script}lacks_netem")
+        except PlatformError as error:
+            return reworded(str(error), "isolate", cls.name)
+        return lacking and f"{cls.name} of {server.name} needs {lacking}"
+
+
+def _handle(victim: Victim) -> str:
+    """Return the number of this fault's qdisc, so that its undo removes no other. The kernel counts from 8001."""
+    return f"7{victim.place.get('token', 'cb0')[:3]}"
 
 
 def first_delay(name: str, run: Callable[[str], str]) -> dict[str, int]:

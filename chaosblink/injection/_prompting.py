@@ -7,13 +7,12 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from chaosblink import components
+from chaosblink import _traits, components
 from chaosblink.components._disk import Disk
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.waiting import Timeout, until
 
-FAULT = "full-disk"
 EVERY_S = 0.5
 NOTICES_S = 15.0
 """Seconds for which a server is still prompted after the undo."""
@@ -58,7 +57,7 @@ def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> 
 
 def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
     with suppress(PlatformError, OSError):
-        if fault == FAULT and isinstance(target, Target):  # an agent has no accounts
+        if _traits.of(fault).disk == "full" and isinstance(target, Target):  # an agent has no accounts
             servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
             return {each.name: server.disk(server, each) for each, server in servers.items()}
     return {}

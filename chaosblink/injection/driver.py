@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from chaosblink import faults, text_files
+from chaosblink import _traits, faults, text_files
 from chaosblink.faults.effect import Fault, FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.journal import mark
@@ -24,8 +24,6 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
     return faults.driver_of(target).fault(name, arguments, ttl)
 
 
-_OF_DISKS = ("full-disk", "slow-disk")
-"""Their `restore` reverts them, and then waits until the victims work. That wait is not part of the fault."""
 HEAL_S = 30.0
 """An instance runs again within this time. The round, not the fault, waits for redundancy."""
 _PODS_TAKE_LONGER = 4
@@ -63,7 +61,7 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
     try:
         fault = of(target, entry.fault, entry.arguments, entry.ttl)
         ended = None
-        if entry.fault in _OF_DISKS and hasattr(fault, "restore"):
+        if _traits.of(entry.fault).disk and hasattr(fault, "restore"):
             from chaosblink.injection._prompting import prompted  # a guardian that sleeps needs no components
 
             with prompted(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):

@@ -12,15 +12,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
-from chaosblink import _traits, components, faults
+from chaosblink import _traits, faults
 from chaosblink.components._deployment import Abilities
 from chaosblink.faults import _storage
-from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
-from chaosblink.faults.isolate import check_answers
+from chaosblink.faults._server_fault import ServerFault
+from chaosblink.faults._verbs import Left
+from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
-from chaosblink.faults.power_off import check_silent
-from chaosblink.faults.slow_link import check_late
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses
@@ -44,7 +43,7 @@ class AgentFault:
         self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
         if name not in (supported := _traits.of_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
-        faults.of(self._name, target, **arguments)  # rejects what the agents would reject
+        self._fault = faults.of(self._name, target, **arguments)  # rejects what the agents would reject
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
@@ -60,8 +59,8 @@ class AgentFault:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
-        peers = self._peers(victims) if self._name in ("isolate", "power-off") else {}
-        proxies = self._proxies(victims) if self._name == "isolate" else []
+        peers = self._peers(victims) if Left.PARTITION in getattr(self._fault, "leaves", ()) else {}
+        proxies = [] if self._arguments.get("clients", True) else self._proxies(victims)
 
         def one(agent: Agent, own: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
@@ -72,7 +71,7 @@ class AgentFault:
         replies = self._each_node(victims, one)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
         proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
-        self._check_clients(victims, proofs[0])
+        self._check_clients(victims)
         widest = max(reply.bracket_ns for reply in replies.values())
         entries = [entry for proof in proofs for entry in proof["victims"]]
         whole = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
@@ -106,24 +105,13 @@ class AgentFault:
         until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
         return [name for reply in replies.values() for name in reply.result]
 
-    def _check_clients(self, victims: list[Victim], proof: dict[str, Any]) -> None:
+    def _check_clients(self, victims: list[Victim]) -> None:
         """Raise FaultError unless the run's clients meet a fault of the network as they should."""
-        if self._name == "isolate" and not self._arguments.get("clients", True):
-            self._check_served(victims)
-        if self._name not in ("power-off", "delay"):
-            return
-        hit = {victim.instance for victim in victims}
-        for instance in (each for each in self._target.instances() if each.name in hit and each.address and each.port):
-            if self._name == "delay":
-                check_late(self._target, instance, proof["ms"])
-            else:
-                check_silent(instance)
-
-    def _check_served(self, victims: list[Victim]) -> None:
-        """Ask the servers of stores. Others may have no answer without the servers behind them."""
-        for instance in instances_of(self._target, victims):
-            if instance.component in components.KNOWN and components.KNOWN[instance.component].leading:
-                check_answers(self._target, instance)
+        if isinstance(self._fault, ServerFault) and self._fault.checks_clients:
+            hit = {victim.instance for victim in victims}
+            for each in self._target.instances():
+                if each.name in hit and each.address and each.port:
+                    self._fault.check_clients(self._target, each)
 
     def _proxies(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""

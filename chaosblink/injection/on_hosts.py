@@ -1,57 +1,27 @@
-"""The driver for containers, machines and processes, and the list of its faults."""
+"""The driver for containers, machines and processes."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 from chaosblink import _traits, faults
+from chaosblink.faults._server_fault import ServerFault
+from chaosblink.faults._verbs import reworded
 from chaosblink.faults.effect import Fault, FaultError, Needs
 from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import _prompting
-from chaosblink.injection._hosted.delay import Delay
-from chaosblink.injection._hosted.disks import FullDisk, SlowDisk
-from chaosblink.injection._hosted.fault import (
-    FAILED,
-    UNDOING_S,
-    Hit,
-    HostedFault,
-    reworded,
-)
-from chaosblink.injection._hosted.network import TRIAL_S, Isolate, Lag, PacketLoss
-from chaosblink.injection._hosted.power import PowerOff
-from chaosblink.injection._hosted.processes import EFFECT_S, SHUTDOWN_S, Kill, Pause, Stop
+from chaosblink.injection._hosted.fault import HostedFault
+from chaosblink.injection._hosted.wrapping import wrapped
 from chaosblink.injection.at_endpoint import Failover
 from chaosblink.platforms.place_keys import FAILOVER
 
-__all__ = [
-    "EFFECT_S",
-    "FAILED",
-    "FAULTS",
-    "SHUTDOWN_S",
-    "TRIAL_S",
-    "UNDOING_S",
-    "Hit",
-    "HostedFault",
-    "HostsDriver",
-    "Isolate",
-    "Kill",
-    "Pause",
-    "Stop",
-    "Switchover",
-]
+__all__ = ["HostedFault", "HostsDriver", "Switchover"]
 
 
 class Switchover(ByCommand, HostedFault):
     """The entry's `hand_over` command. It needs no timer, because nothing needs undoing."""
 
     name = "switchover"
-
-
-FAULTS: dict[str, type[HostedFault]] = {
-    each.name: each
-    for each in (Kill, Stop, Pause, Isolate, PacketLoss, Lag, FullDisk, SlowDisk, Switchover, PowerOff, Delay)
-}
-"""The engine's own. A plug-in names its subclass in the entry point `chaosblink.faults`."""
 
 
 class HostsDriver(faults.Driver):
@@ -90,8 +60,15 @@ class HostsDriver(faults.Driver):
 
 
 def _all_kinds() -> list[str]:
-    return list(filter(_class_of, dict.fromkeys([*FAULTS, *faults.names()])))
+    """Return the faults of this place. The basic ones come first, because others repeat their refusals."""
+    return sorted(filter(_class_of, faults.names()), key=lambda name: not _traits.of(name).basic)
 
 
 def _class_of(name: str) -> type[HostedFault] | None:
-    return FAULTS.get(name) or (faults.class_of(name) if faults.needs(name) is Needs.HOSTS else None)
+    if name == Switchover.name:
+        return Switchover
+    if faults.needs(name) is Needs.HOSTS:
+        return cast("type[HostedFault]", faults.class_of(name))
+    kind = faults.class_of(name) if faults.needs(name) else object
+    is_ours = kind.__module__.startswith("chaosblink.")  # a plug-in's subclass may do more than its `hit`
+    return wrapped(kind) if is_ours and issubclass(kind, ServerFault) else None

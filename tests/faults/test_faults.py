@@ -71,7 +71,7 @@ def test_kill_of_all_kills_all(target: ProcessTarget) -> None:
 def test_a_killed_instance_is_residue_until_it_is_started(
     target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.kill.RESTART_S", 0.3)
+    monkeypatch.setattr("chaosblink.faults._nearby.RESTART_S", 0.3)
     effect = _inject(target, "kill")
     assert faults.of("kill", target).residue(effect.victims) == [f"{effect.victims[0].instance} is down"]
     assert len(driver.rollback(target)) == 1

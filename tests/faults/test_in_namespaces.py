@@ -7,7 +7,6 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from contextlib import contextmanager
 from types import SimpleNamespace
 
@@ -20,9 +19,7 @@ from blinkchamber.faults import vdso
 from blinkchamber.faults.clock_jump import _patch
 from blinkchamber.faults.delay import round_trip_ms
 from blinkchamber.local import network
-from blinkchamber.local.target import LocalTarget, processes_of
 from chaosblink import faults
-from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.faults import FaultError, sidecar
 from chaosblink.faults.effect import snapshot
 from chaosblink.injection import driver, journal
@@ -30,62 +27,13 @@ from chaosblink.injection.agent.node import Node, Pod
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import carry_out, inject
-from chaosblink.platforms import Instance
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
-from tests.support.process_target import ProcessTarget
+from tests.support.injection import two_servers
+from tests.support.injection.two_servers import PASSWORD, ask
 from tests.support.user_commands import is_silent, repeated
 
-PASSWORD = "of-this-test"
-
-
-class TwoServers(ProcessTarget):
-    """Two Redis servers on a platform's network."""
-
-    isolate, rejoin, dropped, cannot = LocalTarget.isolate, LocalTarget.rejoin, LocalTarget.dropped, LocalTarget.cannot
-    nft = LocalTarget.nft
-
-    def processes(self, instance):
-        return sorted(processes_of(self.layout, self.state, [instance]))
-
-
-@pytest.fixture
-def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
-    if why := network.refusal():
-        pytest.skip(why)
-    monkeypatch.setenv(TRUSTED_CA, "")
-    monkeypatch.setattr("chaosblink.products.redis.server.PATIENCE_S", 30.0)
-    prefix = next(each for each in [*network.prefixes()][::-1] if not network.busy(each) and network.claim(each))
-    name, made = f"faults-{os.getpid()}", TwoServers(tmp_path)
-    both = [Instance(f"redis-{n}", "redis", n, f"{prefix}.{n + 1}", 6379, f"{name}-{n}") for n in range(2)]
-    made.layout = SimpleNamespace(name=name, prefix=prefix, namespaces=True, instances=lambda: both)
-    made.victim, made.neighbour = both
-    (tmp_path / "redis-password").write_text(PASSWORD)
-    try:
-        network.create(made.layout)
-        for each in both:
-            data = tmp_path / "instances" / each.name / "data"
-            data.mkdir(parents=True)
-            options = ["--dir", str(data), "--requirepass", PASSWORD, "--appendonly", "yes"]
-            made.add(each, [*network.entering(each.node), "redis-server", *options])
-        until(lambda: all(ask(each, "PING") for each in both), 30, "Redis answers", every=0.02)
-        yield made
-    finally:
-        made.end()
-        network.destroy(made.layout)
-
-
-@pytest.fixture
-def load(pair):
-    command = ["redis-cli", "-h", pair.victim.address, "-r", "5000", "-i", "0.02", "INCR", "load"]
-    with subprocess.Popen(command, env=os.environ | {"REDISCLI_AUTH": PASSWORD}, stdout=subprocess.DEVNULL) as client:
-        yield
-        client.kill()
-
-
-def ask(instance, *command):
-    with connection(instance.address, instance.port, PASSWORD) as client:
-        return client.execute_command(*command)
+pair, load = two_servers.pair, two_servers.load
 
 
 @contextmanager

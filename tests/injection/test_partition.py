@@ -14,7 +14,7 @@ import pytest
 from blinkchamber.local import knocks
 from blinkchamber.node_driver.nodes import Container, Machine, Nodes, Uplink
 from chaosblink.faults.effect import FaultError, snapshot
-from chaosblink.injection.agent.faults import IsolatePod
+from chaosblink.injection import driver
 from chaosblink.injection.agent.node import Cgroups, Node, Pod
 from chaosblink.injection.agent.partition import Partition
 from chaosblink.instances import Instance
@@ -134,7 +134,7 @@ def _isolated(node: Node, pod: int, **ways: bool) -> dict:
         ["nsenter", f"--net=/proc/{pod}/ns/net", "bash", "-c", talk], stderr=subprocess.DEVNULL
     ) as talking:
         try:
-            return IsolatePod(node, **ways).inject([snapshot(node, *node.instances())]).proof["victims"][0]
+            return driver.of(node, "isolate", ways).inject([snapshot(node, *node.instances())]).proof["victims"][0]
         finally:
             talking.kill()
 

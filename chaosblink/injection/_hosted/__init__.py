@@ -1,1 +1,1 @@
-"""The faults of containers, machines and processes. `on_hosts` has their driver and their public names."""
+"""The verbs for containers, machines and processes. `on_hosts` has their driver."""

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any, NamedTuple, TypeVar
 
+from chaosblink.faults._verbs import Span
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.injection import after_start
 from chaosblink.instances import Instance, PlatformError
@@ -124,10 +125,7 @@ class HostedFault:
         shell.run("aim")
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        sent, _ = timed(shell, f"inject_{self._ending()}")
-        shown = f"it has an effect on {victim.instance}"
-        evidence = until(lambda: shell.run(f"proof_{self._ending()} || :"), PROOF_S, shown, every=0.1)
-        return Hit(sent, time.monotonic_ns(), {"evidence": after_start.discreet(evidence, self._target)})
+        return proven_by_script(self._target, victim, shell, self._ending())
 
     def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
         server, own = server_behind(victim), self._definitions(victim)
@@ -153,9 +151,11 @@ class HostedFault:
         return f"{assigned(**self.variables() | own)}{self.script}\n"
 
 
-def reworded(why: str, basic: str, name: str) -> str:
-    """Return the refusal of a basic fault as that of a fault that builds on it."""
-    return name + why.removeprefix(basic) if why.startswith(basic) else why
+def proven_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> Hit:
+    """Call a script's `inject_` function, and wait until its `proof_` function prints evidence."""
+    sent, shown = timed(shell, f"inject_{ending}").earliest, f"it has an effect on {victim.instance}"
+    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, shown, every=0.1)
+    return Hit(sent, time.monotonic_ns(), {"evidence": after_start.discreet(evidence, target)})
 
 
 def server_behind(victim: Victim) -> HostedServer:
@@ -170,7 +170,7 @@ def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
         raise FaultError(str(error)) from None
 
 
-def timed(shell: Shell, command: str, within: float = 60.0) -> tuple[int, int]:
+def timed(shell: Shell, command: str, within: float = 60.0) -> Span:
     sent = time.monotonic_ns()
     shell.run(command, within)
-    return sent, time.monotonic_ns()
+    return Span(sent, time.monotonic_ns())

@@ -233,11 +233,6 @@ class Node(Subjects[Pod]):
         network = self._network(instance)
         return None if network is None else self._partition.dropped(network)
 
-    def nft(self, instance: Instance, script: str) -> str:
-        """Run nft in the pod's network and return its output; do nothing if the pod is gone."""
-        network = self._network(instance)
-        return "" if network is None else self._partition.nft(network, script)
-
     def in_network(self, instance: Instance, commands: str) -> str:
         """Run shell commands in the pod's network and return their output; do nothing if it has none of its own."""
         return self._partition.run(self._entered(instance), commands) if self.has_own_network(instance) else ""

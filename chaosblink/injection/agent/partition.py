@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 
 from chaosblink.platforms import PlatformError
+from chaosblink.platforms.hosts import rules
 
 TABLE = "inet chaosblink"
 KNOCKS = "inet chaosblink_knocks"
@@ -46,12 +47,7 @@ class Partition:
     def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
         """Drop and count every packet to or from the pod, except on its loopback, with its node and with `spared`."""
         spared = sorted({*self._spared(), *(also_spared or [])})
-        lines = []
-        if inbound:
-            lines += _chain("in", "input", "iif", _accepting("saddr", spared))
-        if outbound:
-            lines += _chain("out", "output", "oif", _accepting("daddr", spared))
-        replace_table(network, lines)
+        replace_table(network, [rules.of_pod(rules.directions(inbound, outbound), spared)])
 
     def reached(self, network: Network, places: Places) -> list[str]:
         """Return the names of the places that answer a TCP connection from the pod.
@@ -60,8 +56,7 @@ class Partition:
         """
         if not places:
             return []
-        chain = f"add chain {KNOCKS} out {{ type filter hook output priority -301; policy accept; }}"
-        replace_table(network, [chain, f"add rule {KNOCKS} out meta mark {MARK} notrack"], KNOCKS)
+        replace_table(network, [rules.untracked("knocks", MARK)], KNOCKS)
         try:
             knock = [sys.executable, "-I", "-S", str(KNOCK), str(MARK), str(KNOCK_S)]
             done = _inside(network, knock, json.dumps(places))
@@ -76,12 +71,6 @@ class Partition:
         if not _is_own(network):
             _remove_tables(network, TABLE, KNOCKS)
 
-    def nft(self, network: Network, script: str) -> str:
-        """Run nft in the pod's network and return its output. The node's own network is only read."""
-        if _is_own(network) and not script.startswith("list "):
-            raise PlatformError("the victim uses its node's network, so the whole node would lose packets")
-        return _nft(network, ["-f", "-"], script)
-
     def run(self, network: Network, commands: str) -> str:
         """Run shell commands in the pod's network and return their output."""
         done = _inside(network, ["sh"], commands)
@@ -94,8 +83,8 @@ class Partition:
             said = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]
         except _NoTable:
             return None
-        rules = [each["rule"] for each in said if "rule" in each]
-        counters = [part["counter"]["packets"] for rule in rules for part in rule["expr"] if "counter" in part]
+        found = [each["rule"] for each in said if "rule" in each]
+        counters = [part["counter"]["packets"] for rule in found for part in rule["expr"] if "counter" in part]
         return sum(counters) if counters else None
 
 
@@ -126,20 +115,6 @@ def _remove_tables(network: Network, *tables: str) -> None:
     except PlatformError:
         if _file(network).exists():
             raise
-
-
-def _chain(name: str, hook: str, interface: str, exceptions: list[str]) -> list[str]:
-    """Return a chain that drops and counts everything except loopback packets and what these rules accept."""
-    chain = f"{TABLE} {name}"
-    rules = [f"{interface} lo accept", *exceptions, "counter drop"]
-    made = f"add chain {chain} {{ type filter hook {hook} priority -300; policy accept; }}"
-    return [made, *(f"add rule {chain} {rule}" for rule in rules)]
-
-
-def _accepting(address: str, spared: list[str]) -> list[str]:
-    """Return the rules that accept packets whose `saddr` or `daddr` is one of these."""
-    families = {family: [one for one in spared if (":" in one) == (family == "ip6")] for family in ("ip", "ip6")}
-    return [f"{family} {address} {{ {', '.join(own)} }} accept" for family, own in families.items() if own]
 
 
 def _inside(network: Network, command: list[str], typed: str) -> subprocess.CompletedProcess[str]:

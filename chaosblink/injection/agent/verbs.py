@@ -79,8 +79,9 @@ class Verbs:
                 entry = journal.load(place)
                 if _lives(entry.fault, entry.victims) == meant:
                     done.append(undo(self._node, place))
-            if not done and body["fault"] == "full-disk":  # the guardian was first, and may have restarted a server
-                entries = map(journal.load, journal.folder(self._node).glob("full-disk-*.json"))
+            if not done and _traits.of(body["fault"]).disk == "full":
+                # The guardian was first, and may have restarted a server.
+                entries = map(journal.load, journal.folder(self._node).glob("*.json"))
                 own = [entry for entry in entries if _lives(entry.fault, entry.victims) == meant]
                 done = [entry.why for entry in sorted(own, key=lambda entry: entry.expires)[-1:] if entry.why]
         return done

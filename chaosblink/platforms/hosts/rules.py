@@ -1,4 +1,4 @@
-"""The firewall rules of a partition, as text for nft and for iptables. They touch no rule of the user's."""
+"""The packet filter rules of all faults and places, for nft and iptables. They touch no rule of the user's."""
 
 from __future__ import annotations
 
@@ -22,6 +22,11 @@ class Direction(NamedTuple):
 
 INBOUND, OUTBOUND = Direction("input", "d", "s"), Direction("output", "s", "d")
 SSH = 22
+
+
+def directions(inbound: bool, outbound: bool) -> list[Direction]:
+    """Return the chosen directions."""
+    return [way for way, is_chosen in ((INBOUND, inbound), (OUTBOUND, outbound)) if is_chosen]
 
 
 class Opening(NamedTuple):
@@ -103,7 +108,7 @@ class NetworkCut:
 
     def _for_nft(self, way: Direction) -> Iterator[str]:
         if self.ssh_port:
-            yield from (f'{"i" if way is INBOUND else "o"}ifname "{_name(one)}" accept' for one in ("lo", *self.inner))
+            yield from (f'{_device(way)} "{_name(one)}" accept' for one in ("lo", *self.inner))
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
             yield from ("ip frag-off & 0x1fff != 0 accept", "frag frag-off != 0 accept")
@@ -288,7 +293,38 @@ class ConnectionCut:
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
 
 
-def _fate(queue: str) -> str:
+def of_pod(ways: list[Direction], spared: Sequence[str]) -> str:
+    """Return the table that cuts off a pod, except from itself and from these addresses."""
+    chains = {}
+    for way in ways:
+        accepted = [f"{_family(address)} {way.far}addr {address} accept" for address in spared]
+        chains[way.hook] = [f"{_device(way)} lo accept", *accepted, _fate()]
+    return _table("", chains, priority=-300)
+
+
+def of_uplink(ways: list[Direction], device: str) -> str:
+    """Return the table that drops all packets on one device of a machine, including those of its containers."""
+    chains = {AT_THE_EDGE[way.hook]: [f'{_device(way)} "{_name(device)}" {_fate()}'] for way in ways}
+    return _table("", chains, priority=-300)
+
+
+def on_bridge(way: Direction, address: str, spared: str = "", percent: int = 100) -> str:
+    """Return the rule that drops a share of one server's forwarded frames, except those of a spared address."""
+    others = f" ip {way.far}addr != {spared}" if spared else ""
+    share = f" numgen random mod 100 < {percent:d}" if percent < 100 else ""
+    return f"ip {way.near}addr {address}{others}{share} {_fate()}"
+
+
+def untracked(token: str, mark: int) -> str:
+    """Return the table that keeps outgoing packets with this mark from connection tracking, and so from NAT."""
+    return _table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)
+
+
+def _device(way: Direction) -> str:
+    return "iifname" if way is INBOUND else "oifname"
+
+
+def _fate(queue: str = "") -> str:
     return f'meta priority set "{queue}"' if queue else "counter drop"
 
 
@@ -302,7 +338,7 @@ def _passing(percent: int, way: Direction) -> list[str]:
 
 
 def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
-    lines = [f"table inet chaosblink_{token} {{"]
+    lines = [f"table inet {'_'.join(filter(None, ('chaosblink', token)))} {{"]
     for hook, rules in chains.items():
         order = -priority if hook == "postrouting" else priority  # outside NAT, so that ports are the published ones
         lines += [f"chain {hook} {{", f"type filter hook {hook} priority {order}; policy accept;", *rules, "}"]

@@ -21,9 +21,11 @@ def _add_by_task(group: Any, commands: Any) -> None:
 
 def _refuse(_partition: Any, pid: int) -> None:
     """Refuse every connection to a pod and drop what it sends, except the refusals."""
-    partition = _now("injection.agent.partition")
-    incoming = partition._chain("in", "input", "iif", ["meta l4proto tcp counter reject with tcp reset"])
-    partition.replace_table(pid, incoming + partition._chain("out", "output", "oif", ["tcp flags & rst == rst accept"]))
+    chains = {
+        "input": ["iif lo accept", "meta l4proto tcp counter reject with tcp reset", "counter drop"],
+        "output": ["oif lo accept", "tcp flags & rst == rst accept", "counter drop"],
+    }
+    _now("injection.agent.partition:replace_table")(pid, [_now("platforms.hosts.rules:_table")("", chains, -300)])
 
 
 def _of_the_release(name: str) -> Callable[..., Any]:

@@ -2,7 +2,6 @@
 
 import shutil
 import socket
-import subprocess
 import time
 from contextlib import suppress
 
@@ -23,10 +22,10 @@ from chaosblink.waiting import until
 from tests.support import user_commands
 from tests.support.claims import free_port
 from tests.support.hosts import over_ssh
-from tests.support.servers.redis_servers import PASSWORD, until_steady
+from tests.support.servers.redis_servers import PASSWORD
 from tests.support.user_commands import chaosblink, in_use, inject, injected, one_round, timer_of
 
-machines, file = over_ssh.machines, over_ssh.file
+machines, file, writing = over_ssh.machines, over_ssh.file, over_ssh.writing
 pytestmark = [over_ssh.pytestmark, pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")]
 
 
@@ -41,23 +40,6 @@ def master_of(target):
 
 def use(tool, monkeypatch):
     monkeypatch.setattr(HostedServer, "firewall_tool", lambda _: tool)
-
-
-@pytest.fixture
-def writing(machines):
-    """Let every server keep a log on its disk, and write to the master all the time."""
-    until_steady(machines.sentinels)
-    links = {address: client(address) for address in machines.addresses.values()}
-    for link in links.values():
-        link.config_set("appendonly", "yes")
-    until(lambda: not any(link.info()["aof_rewrite_in_progress"] for link in links.values()), 30, "the logs exist")
-    [master] = [address for address, link in links.items() if link.info()["role"] == "master"]
-    words = [shutil.which("redis-cli"), "-h", master, "-r", "-1", "-i", "0.1", "incr", "counter"]
-    with subprocess.Popen(words, env={"REDISCLI_AUTH": PASSWORD}, stdout=subprocess.DEVNULL) as writer:
-        yield links[master]
-        writer.terminate()
-    for link in links.values():
-        link.config_set("appendonly", "no")
 
 
 @pytest.mark.parametrize("tool", ["nft", "iptables"])

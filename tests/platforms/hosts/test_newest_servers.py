@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from chaosblink import components
-from chaosblink.injection.on_hosts import FAULTS
+from chaosblink.injection.on_hosts import _all_kinds
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
@@ -60,7 +60,7 @@ def servers(request, tmp_path_factory):
         yield made
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", _all_kinds())
 def test_a_fault_hits_the_leader_and_all_servers_work_after_its_undo(servers, fault, tmp_path):
     content, write, until_steady = servers
     until_steady()

@@ -2,12 +2,15 @@
 
 import os
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
+import redis
 
-from tests.support.servers.redis_servers import Machines, until_steady
+from chaosblink.waiting import until
+from tests.support.servers.redis_servers import PASSWORD, Machines, until_steady
 from tests.support.user_commands import written
 
 MISSING = [name for name in ("sshd", "sudo", "nft", "ip", "redis-server") if not shutil.which(name)]
@@ -24,6 +27,25 @@ def machines():
 def file(machines, tmp_path):
     until_steady(machines.sentinels)
     return written(tmp_path, machines.content)
+
+
+@pytest.fixture
+def writing(machines):
+    """Let every server keep a log on its disk, and write to the master all the time."""
+    until_steady(machines.sentinels)
+    links = {
+        address: redis.Redis(address, password=PASSWORD, socket_timeout=20) for address in machines.addresses.values()
+    }
+    for link in links.values():
+        link.config_set("appendonly", "yes")
+    until(lambda: not any(link.info()["aof_rewrite_in_progress"] for link in links.values()), 30, "the logs exist")
+    [master] = [address for address, link in links.items() if link.info()["role"] == "master"]
+    words = [shutil.which("redis-cli"), "-h", master, "-r", "-1", "-i", "0.1", "incr", "counter"]
+    with subprocess.Popen(words, env={"REDISCLI_AUTH": PASSWORD}, stdout=subprocess.DEVNULL) as writer:
+        yield links[master]
+        writer.terminate()
+    for link in links.values():
+        link.config_set("appendonly", "no")
 
 
 def hit(target, effect):

@@ -1,27 +1,16 @@
-# The undoing of a partition. Needs $firewall, the text that defines the functions of firewall.sh.
+# The undoing of a fault's rules. Needs $firewall, the text that defines the functions of firewall.sh.
 # shellcheck shell=sh disable=SC2154
 
 in_firewall() { printf '%s\n%s\n' "PATH=\$PATH:/usr/sbin:/sbin; $firewall" "$1" | in_network sh; }
 
-undo_isolate() {
-  if has_network; then in_firewall mend; fi
+undo_link() {
+  if has_network; then in_firewall "${link_undo:-mend}"; fi
   if has scatter; then scatter; fi
 }
 
-left_isolate() {
-  if has_network; then in_firewall traces 2>/dev/null || echo "its network cannot be entered"; fi
+left_link() {
+  if has_network; then in_firewall "${link_traces:-traces}" 2>/dev/null || echo "its network cannot be entered"; fi
 }
 
-undo_lag() { undo_isolate; }
-left_lag() { left_isolate; }
-undo_packet_loss() { undo_isolate; }
-left_packet_loss() { left_isolate; }
-
-undo_delay() {
-  if has_network; then in_firewall remove_delay; fi
-  if has scatter; then scatter; fi
-}
-
-left_delay() {
-  if has_network; then in_firewall delay_traces 2>/dev/null || echo "its network cannot be entered"; fi
-}
+undo_isolate() { undo_link; }
+left_isolate() { left_link; }

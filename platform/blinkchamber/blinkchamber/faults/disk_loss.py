@@ -23,7 +23,7 @@ class DiskLoss(Kill):
     def inject(self, victims: list[Victim]) -> Effect:
         """Kill, empty and start; FaultError if there was no data."""
         effect = super().inject(victims)
-        self._kill_newborn(victims)  # children of a start script that was restarted and stopped meanwhile
+        self._servers(victims).kill_newborn()  # children of a start script that was restarted and stopped meanwhile
         instances = instances_of(self._target, victims)
         lost = {instance.name: self._target.empty(instance) for instance in instances}
         if bare := [name for name, files in lost.items() if not files]:

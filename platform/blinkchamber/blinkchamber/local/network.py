@@ -21,6 +21,7 @@ import psutil
 
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.hosts import rules
 
 if TYPE_CHECKING:
     from blinkchamber.local.layout import Layout
@@ -182,19 +183,19 @@ def inode(node: str) -> int:
 
 def cut(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
     """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
-    ways = [way for way, is_cut in ((("daddr", "saddr"), inbound), (("saddr", "daddr"), outbound)) if is_cut]
-    rules = []
-    for mine, theirs in ways:
-        spared = "" if clients else f" ip {theirs} != {host(layout)}"
-        match = f"ip {mine} {instance.address}{spared}"
-        rules.append(f'add rule {TABLE} cut {match} counter drop comment "{instance.name}"')
-    _nft(fabric_name(layout), "\n".join(rules))
+    spared = "" if clients else host(layout)
+    drops = [rules.on_bridge(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
+    _add(layout, drops, instance.name)
 
 
 def lose(layout: Layout, instance: Instance, percent: int) -> None:
     """Drop and count a random share of the frames to and from an instance."""
-    rule = f'{instance.address} numgen random mod 100 < {percent} counter drop comment "{instance.name}{LOSS}"'
-    _nft(fabric_name(layout), "\n".join(f"add rule {TABLE} cut ip {way} {rule}" for way in ("saddr", "daddr")))
+    drops = [rules.on_bridge(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
+    _add(layout, drops, instance.name + LOSS)
+
+
+def _add(layout: Layout, drops: list[str], comment: str) -> None:
+    _nft(fabric_name(layout), "\n".join(f'add rule {TABLE} cut {drop} comment "{comment}"' for drop in drops))
 
 
 def nft(instance: Instance, script: str) -> str:
@@ -220,18 +221,18 @@ def mending(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], 
 
 def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
     """Return how many packets `cut` has dropped so far; None while nothing is cut. `kind` as in `mend`."""
-    rules = _rules(layout, instance, kind)
+    found = _rules(layout, instance, kind)
     return (
-        sum(part["counter"]["packets"] for rule in rules for part in rule["expr"] if "counter" in part)
-        if rules
+        sum(part["counter"]["packets"] for rule in found for part in rule["expr"] if "counter" in part)
+        if found
         else None
     )
 
 
 def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
     listing = json.loads(_run([*entering(fabric_name(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"]))
-    rules = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
-    return [rule for rule in rules if rule.get("comment") == instance.name + kind]
+    found = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
+    return [rule for rule in found if rule.get("comment") == instance.name + kind]
 
 
 def _nft(fabric: str, script: str) -> None:

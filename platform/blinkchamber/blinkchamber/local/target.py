@@ -231,6 +231,18 @@ class LocalTarget(ChartTarget):
         """Run nft in an instance's own namespace, and return its output."""
         return network.nft(instance, script)
 
+    def in_network(self, instance: Instance, commands: str) -> str:
+        """Run shell commands in an instance's own namespace, and return their output."""
+        return network._run([*network.entering(instance.node), "sh"], commands).strip()
+
+    def has_own_network(self, _instance: Instance) -> bool:
+        """Return whether each instance has a namespace."""
+        return self.layout.namespaces
+
+    def spared(self) -> list[str]:
+        """Return no address: every packet of an instance uses its link."""
+        return []
+
     def dropped(self, instance: Instance) -> int | None:
         return network.dropped(self.layout, instance) if self.layout.namespaces else None
 

@@ -16,8 +16,9 @@ import psutil
 
 from blinkchamber.cluster.chart_names import kept
 from chaosblink.injection.agent.node import Subject, Subjects
-from chaosblink.injection.agent.partition import TABLE, Network, Partition, replace_table
+from chaosblink.injection.agent.partition import Network, Partition, replace_table
 from chaosblink.platforms import Instance, Lifetime, PlatformError
+from chaosblink.platforms.hosts import rules
 from chaosblink.state import state_root
 
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
@@ -168,12 +169,7 @@ class Uplink(Partition):
         """Drop and count every packet that enters or leaves the node; its pods can still reach each other."""
         if also_spared:
             raise PlatformError("the isolation of a node cannot spare any address")
-        lines = []
-        for chosen, hook, way in ((inbound, "prerouting", "iifname"), (outbound, "postrouting", "oifname")):
-            if chosen:
-                lines.append(f"add chain {TABLE} {hook} {{ type filter hook {hook} priority -300; policy accept; }}")
-                lines.append(f'add rule {TABLE} {hook} {way} "{self.INTERFACE}" counter drop')
-        replace_table(network, lines)
+        replace_table(network, [rules.of_uplink(rules.directions(inbound, outbound), self.INTERFACE)])
 
 
 class Nodes(Subjects[Machine]):

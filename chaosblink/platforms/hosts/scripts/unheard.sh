@@ -1,4 +1,4 @@
-# The end of a power-off. Needs partition.sh, and $dies_last for a server that stays frozen until then.
+# A kill behind a partition. Needs partition.sh, and $dies_last for a server that stays frozen until the undo.
 # shellcheck shell=sh disable=SC2154
 
 is_off() {
@@ -13,14 +13,4 @@ kill_frozen() {
   within 3 is_down || { thaw; within 20 is_down; }
 }
 
-undo_power_off() {
-  if [ -n "$dies_last" ] && is_frozen; then kill_frozen; fi
-  undo_isolate
-  undo_kill
-}
-
-left_power_off() {
-  left_isolate
-  left_pause
-  left_kill
-}
+kill_last() { if [ -n "$dies_last" ] && is_frozen; then kill_frozen; fi; }

@@ -1,0 +1,117 @@
+"""The verbs that every place offers to a fault: signal or trace a server, filter its packets, or run a script there.
+
+`_nearby` implements them for processes on this machine, which includes an agent's pods. `injection/_hosted` implements
+them with a shell on each victim's host.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from enum import Enum
+from typing import Any, NamedTuple, Protocol
+
+from chaosblink.faults.effect import FaultError, Victim
+from chaosblink.platforms.hosts.rules import Direction
+from chaosblink.waiting import Timeout, until
+
+NOT_CONNECTED = "has no direct connection to a follower; replication through a proxy or NAT cannot be held back"
+NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
+
+
+class Left(Enum):
+    """What verbs leave behind. Each place undoes these; on a host, the value ends the names of two shell functions."""
+
+    PARTITION = "isolate"
+    RULES = "link"
+    FROZEN = "pause"
+    DEAD = "kill"
+    STOPPED = "stop"
+    TRACED = "disk"
+
+
+class Span(NamedTuple):
+    """The earliest and the latest moment (ns) at which something can have happened."""
+
+    earliest: int
+    latest: int
+
+
+class Network(Protocol):
+    """The network of one victim. A fault plans rules in one of three ways before its moment, and then applies them."""
+
+    victim: Victim
+    evidence: dict[str, Any]
+    """The victim's entry in the proof."""
+
+    def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
+        """Plan to drop all packets, and note which peers it reaches. Leaves PARTITION."""
+
+    def plan_share(self, directions: list[Direction], percent: int = 100, queue: str = "") -> None:
+        """Plan to drop this share of its packets, or to put them into a class of tc. Leaves RULES."""
+
+    def plan_connections(self, followers: Mapping[str, str]) -> None:
+        """Plan to drop what it sends on its open connections to these servers, by name and address. Leaves RULES."""
+
+    def apply(self) -> Span:
+        """Apply the planned rules."""
+
+    def prove_drop(self, after: int, within: float) -> Span:
+        """Wait until the rules have dropped a packet."""
+
+    def prove_partition(self) -> None:
+        """Raise FaultError if it still reaches a peer, or the run's clients are on the wrong side."""
+
+    def run(self, commands: str) -> str:
+        """Run shell commands there, with the fault's script and firewall.sh, and return their output."""
+
+
+class Servers(Protocol):
+    """Victims that are hit together. A verb adds its evidence to the proof, and raises FaultError if it has none."""
+
+    @property
+    def networks(self) -> Sequence[Network]:
+        """The network of each victim."""
+
+    def halt(self) -> None:
+        """Tell every process to stand still, without waiting for it. Leaves FROZEN."""
+
+    def freeze(self) -> Span:
+        """Return once every process stands still. Leaves FROZEN."""
+
+    def kill(self) -> Span:
+        """Return once SIGKILL has ended every process. Leaves DEAD."""
+
+    def stop(self) -> Span:
+        """Shut the servers down in order, and keep them down. Leaves STOPPED."""
+
+    def trace(self) -> Span:
+        """Apply the variable `injection` to the system `calls`, and return once one was hit. Leaves TRACED.
+
+        Without `calls`, the server's product says which calls and files need space.
+        """
+
+    def check_clients(self) -> None:
+        """Call the fault's `check_clients`, if the run's clients may reach the servers by a detour."""
+
+
+def first_drop(name: str, count: Callable[[], int | None], after: int, within: float, every: float) -> dict[str, int]:
+    """Poll a partition's drop counter, and return the proof: the first drop came after the last reading of 0."""
+
+    def dropped() -> int:
+        nonlocal after
+        question = time.monotonic_ns()
+        if not (found := count() or 0):
+            after = question
+        return found
+
+    try:
+        found = until(dropped, within, f"a packet of {name} is dropped", every=every)
+    except Timeout as timeout:
+        raise FaultError(str(timeout)) from None
+    return {"dropped": found, "first_drop_after": after, "first_drop_before": time.monotonic_ns()}
+
+
+def reworded(why: str, basic: str, name: str) -> str:
+    """Return the refusal of a basic fault as that of a fault that builds on it."""
+    return name + why.removeprefix(basic) if why.startswith(basic) else why
