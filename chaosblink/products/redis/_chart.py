@@ -131,7 +131,7 @@ def _quorum(sentinel: Container) -> int:
     "The Sentinels agree on a failover in time, without one of them",
     effect="no replica is promoted, or only after minutes",
     fix="run at least three Sentinels, with a majority as their quorum",
-    experiment=KILL,
+    experiment=ISOLATE,  # a kill spares the Sentinel in the master's pod
 )
 def quorum(release: Subject) -> Found:
     for servers, sentinels in _watched(release):

@@ -1,6 +1,3 @@
 # A master needs two replicas, but a new master has only one.
 redis:
   minReplicasToWrite: 2
-postgresql: {enabled: false}
-openbao: {enabled: false}
-zitadel: {enabled: false}

@@ -2,6 +2,3 @@
 redis:
   sentinel:
     quorum: 3
-postgresql: {enabled: false}
-openbao: {enabled: false}
-zitadel: {enabled: false}
