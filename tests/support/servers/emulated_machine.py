@@ -24,7 +24,7 @@ ln -s busybox /modprobe; echo /modprobe >/proc/sys/kernel/modprobe
 for each in virtio_pci virtio_net 9pnet_virtio 9p crc32c_generic; do modprobe $each; done
 mount -t 9p -o ro,cache=loose,msize=512000 usr /usr; mount -t 9p folder {folder}
 ln -s usr/bin usr/sbin usr/lib64 /; ln -s /usr/lib/x86_64-linux-gnu /lib; ln -s /usr/bin/mawk /etc/alternatives/awk
-for each in iptables iptables-restore; do ln -s /usr/sbin/xtables-nft-multi /etc/alternatives/$each; done
+for each in iptables iptables-restore ip6tables; do ln -s /usr/sbin/xtables-nft-multi /etc/alternatives/$each; done
 printf '%s\\n' root:*:0:0::/:/bin/sh tester:*:0:0::/:/bin/sh sshd:*:1:1::/:/bin/false >/etc/passwd
 printf '%s\\n' 'tcp 6' 'udp 17' >/etc/protocols; touch /etc/hosts /etc/resolv.conf
 cd /etc/containers
