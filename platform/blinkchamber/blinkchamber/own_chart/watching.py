@@ -83,7 +83,7 @@ class Watch:
         troubles = [one for one in awaited if one.why.is_trouble]
         for one in (one for one in troubles if (one.name, one.why) not in self._named):
             self._named.add((one.name, one.why))
-            self._progress(f"cannot start: {without_secrets(str(one))}")
+            self._progress(f"cannot start so far: {without_secrets(str(one))}")
         idle = self._clock() - self._moved
         if lasting := [one for one in troubles if idle >= _patience(one.why, {other.why for other in awaited})]:
             raise self.failure(f"the chart does not start; {TROUBLES[lasting[0].why][1]}", lasting)
