@@ -36,7 +36,7 @@ def _in_released_order(cls: type[_Figures]) -> type[_Figures]:
     def by_position(self: _Figures, *values: Any, **named: Any) -> None:
         by_name(self, **dict(zip(_RELEASED_ORDER.split()[: len(values)], values, strict=True)), **named)
 
-    cls.__init__ = by_position  # type: ignore[method-assign]
+    cls.__init__ = by_position  # type: ignore[method-assign, assignment]
     return cls
 
 
