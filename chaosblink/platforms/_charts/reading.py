@@ -62,6 +62,9 @@ def opened(
     `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
     """
     words = ["--chart", chart.source, *(word for file in chart.files for word in ("-f", file))]
+    words += ["--set", "AS-BEFORE"] * bool(chart.settings or chart.strings)  # the values may be secret
+    words += ["--release", chart.release] * (chart.release != Chart.release)
+    words += ["--namespace", chart.namespace] * (chart.namespace not in ("", Chart.namespace))
     unread = _unread(without_secrets(chart.source), without_secrets(shlex.join(words)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))

@@ -63,6 +63,13 @@ def test_a_sound_chart_is_never_ready_and_names_the_proof(ask) -> None:
 
 
 @needs_helm
+def test_the_proof_of_a_chart_is_a_run_of_the_same_chart(ask) -> None:
+    answer = ask("--chart", SHOP, *SOUND, "--release", "shop", "--namespace", "web")
+    command = answer.stored["answer"].split("`")[1]
+    assert command.startswith(f"chaosblink run --chart {SHOP} --set AS-BEFORE --release shop --namespace web ")
+
+
+@needs_helm
 def test_the_worst_question_comes_first_in_the_terminal_and_on_the_page(ask) -> None:
     answer = ask("--chart", SHOP, "--set", "vault.enabled=true,web.replica=3", "--namespace", "shop")
     assert (answer.code, answer.stored["verdict"]) == (1, "NOT READY")
