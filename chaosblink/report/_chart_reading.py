@@ -67,8 +67,7 @@ class ChartReading(Readiness):
         where = " in the parts that it examined" if self.unexamined else ""
         if not self.servers:
             return f"Reading found no obstacle to starting{where}, and no server whose failover BlinkChaos knows."
-        place = self.options if self.options.startswith("--chart") else "--platform TEST-FILE"
-        command = f"chaosblink run {place} {self.proof}".strip()
+        command = f"{self.test_run} {self.proof}".strip()
         return f"Reading found no obstacle{where}. Only a real kill proves a failover: `{command}`."
 
     def text(self) -> str:

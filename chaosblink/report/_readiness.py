@@ -49,6 +49,11 @@ class Readiness:
         return self.cluster if self.cluster == self.source else f"{self.cluster} ({self.source})"
 
     @property
+    def test_run(self) -> str:
+        """The command that runs experiments on a test installation. It never names these servers."""
+        return f"chaosblink run {self.options if self.options.startswith('--chart') else '--platform TEST-FILE'}"
+
+    @property
     def status(self) -> str:
         if self.error:
             return UNKNOWN
@@ -137,7 +142,7 @@ class Readiness:
         return "\n".join([*map(_wrapped, lines), f"  {self._proof(result)}"])
 
     def _proof(self, result: RuleResult) -> str:
-        return f"Proof, only on a test installation: chaosblink run --platform TEST-FILE {result.experiment}"
+        return f"Proof, only on a test installation: {self.test_run} {result.experiment}"
 
     def _unanswered(self) -> Iterator[str]:
         """Yield one paragraph for all rules that have the same reason."""

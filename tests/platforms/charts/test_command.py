@@ -76,6 +76,7 @@ def test_the_worst_question_comes_first_in_the_terminal_and_on_the_page(ask) -> 
     for text in (answer.text, (answer.folder / "index.html").read_text()):
         assert text.index("Will it start?") < text.index("Will it fail over") < text.index("Do my values")
         assert "retry_join { leader_api_addr" in text
+    assert "TEST-FILE" not in answer.text + (answer.folder / "index.html").read_text()
     assert 'name="vault-storage"' in (answer.folder / "junit.xml").read_text()
 
 
