@@ -1,7 +1,7 @@
 title: The kill never takes effect
 patches:
-  - {file: chaosblink/faults/kill.py, old: "send(handles, signal.SIGKILL)", new: "send(handles, signal.SIGCONT)"}
-  - {file: chaosblink/faults/kill.py, old: self._kill_newborn(victims), new: pass}
+  - {file: chaosblink/faults/_nearby.py, old: "send(handles, signal.SIGKILL)", new: "send(handles, signal.SIGCONT)"}
+  - {file: chaosblink/faults/_nearby.py, old: self.kill_newborn(), new: pass}
 experiment: redis-replica-kill
 breaks: fault-bites
 verdict: unknown

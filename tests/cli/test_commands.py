@@ -52,6 +52,7 @@ def test_the_options_of_run_are_grouped_with_the_common_ones_first() -> None:
     assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == [
         *help_page.SUBJECTS,
         "Suites in the same report",
+        "Your own chart",
         "Values of a new platform",
         "Other options",
     ]

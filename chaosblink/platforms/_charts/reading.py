@@ -61,11 +61,7 @@ def opened(
 
     `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
     """
-    words = ["--chart", chart.source, *(word for file in chart.files for word in ("-f", file))]
-    words += ["--set", "AS-BEFORE"] * bool(chart.settings or chart.strings)  # the values may be secret
-    words += ["--release", chart.release] * (chart.release != Chart.release)
-    words += ["--namespace", chart.namespace] * (chart.namespace not in ("", Chart.namespace))
-    unread = _unread(without_secrets(chart.source), without_secrets(shlex.join(words)))
+    unread = _unread(without_secrets(chart.source), without_secrets(_options(chart)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
         try:
@@ -129,6 +125,18 @@ def _subject(found: list[objects.Object], namespace: str) -> Subject:
 
 def _judged(release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
     return [one.apply(release, off) for one in every_rule()[1:] if one.question != VALUES]
+
+
+def _options(chart: Chart) -> str:
+    """Return the options that name the chart in a command, without the values of `--set`, which may be secret."""
+    words = ["--chart", chart.source, *(word for file in chart.files for word in ("-f", file))]
+    if chart.settings or chart.strings:
+        words += ["--set", "AS-BEFORE"]
+    if chart.release != Chart.release:
+        words += ["--release", chart.release]
+    if chart.namespace not in ("", Chart.namespace):
+        words += ["--namespace", chart.namespace]
+    return shlex.join(words)
 
 
 def _unread(source: str, options: str) -> ChartReading:

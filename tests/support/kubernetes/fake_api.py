@@ -84,6 +84,7 @@ class FakeApi:
                 self.wfile.write(sent)
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server.socket.listen(128)  # the default of five drops connections on a busy machine
         self._thread = threading.Thread(target=self._server.serve_forever, args=(STOPS_WITHIN_S,), daemon=True)
         self._thread.start()
 

@@ -12,7 +12,7 @@ TASKS: Tasks = {
         platform.packages: "Install the Debian packages of a local BlinkChamber.",
     },
     "Use a cluster": {
-        _set_up.set_up: "Create test accounts in a namespace, and print its platform file.",
+        _set_up.set_up: "Create test accounts, and print a platform file.",
     },
     "Start and inspect BlinkChamber, the example platform": {
         platform.up: "Bring up a platform and wait until it is healthy.",
