@@ -8,6 +8,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import Target, logs, path_keys, platform_file
@@ -68,5 +69,7 @@ class FileTarget(Target):
     def use_services(self, looked_up: dict[str, Any]) -> Services:
         """Return those services, and give this process and its children the variables that their clients need."""
         found = {name: Service(**service) for name, service in looked_up.items()}
+        for laxer in (BY_ADDRESS, UNVERIFIED):  # this process may have opened another platform before
+            os.environ.pop(laxer, None)
         os.environ.update(platform_file.environment(found))
         return found

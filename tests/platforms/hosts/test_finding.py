@@ -23,6 +23,7 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores import final_reads
 from chaosblink.components import names
+from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.environment import minimal
 from chaosblink.history import APPLICATIONS, read_operations
 from chaosblink.instances import PlatformError
@@ -148,6 +149,8 @@ def test_redis_writers_follow_a_name_and_never_wait_for_the_resolver(pair, resol
 def test_rediss_demands_a_trusted_certificate_for_its_host(pair, tmp_path, caller, url, trusted, works):
     place = url.format(address=f"{FIRST}:{pair.port}", name=f"{NAME}:{pair.port}")
     caller("REDIS_URL", f"rediss://app:{ENCODED}@{place}")
+    for left_by_another_platform in (BY_ADDRESS, UNVERIFIED):
+        caller(left_by_another_platform, "yes")
     caller("SSL_CERT_FILE", pair.bundle if trusted else pair.bundle.with_name("second.crt"))
     with writing(tmp_path, "redis", {"endpoint": "env:REDIS_URL"}) as (_, write):
         if works:
