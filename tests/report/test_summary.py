@@ -72,6 +72,14 @@ def test_a_loss_that_is_promised_to_be_short_says_how_short() -> None:
     assert data([verdict("nothing-acknowledged-is-lost", [None], "unknown")], []).measured == "not measured"
 
 
+def test_a_missing_recording_shows_neither_no_loss_nor_phantoms(earlier_run: Path) -> None:
+    for file in earlier_run.glob("postgresql-primary-kill/*/history.jsonl"):
+        file.unlink()
+    publish(earlier_run)
+    [cell] = [each.data for each in read(earlier_run).faults if each.experiment == "postgresql-primary-kill"]
+    assert (cell.verdict, cell.measured, cell.figure, cell.figures["phantom"]) == ("unknown", "not measured", "", 0)
+
+
 def test_logins_without_a_promise_are_not_called_kept() -> None:
     assert logins([], []).verdict == "not run"
 

@@ -48,11 +48,12 @@ def data_of(judged: Sequence[Judged], rounds: Sequence[Measured]) -> Data:
     for each in stores:
         ways.update({way_of(each.store): (each.lost or 0) - each.lost_directly, DIRECTLY: each.lost_directly})
     counts = total(stores)
+    is_unknown = promise is not None and promise.verdict == UNKNOWN and not wrong
     return Data(
         verdict=FAIL if wrong else promise.verdict if promise else NOT_RUN,
         promise=promise,
         lost=promise.worst if promise and checker(promise.checker).counts_losses else counts.lost,
-        phantom=counts.phantom,
+        phantom=0 if is_unknown else counts.phantom,  # every write of a missing recording looks like one
         duplicate=counts.duplicate,
         vanished=any(vanished(one.recorded, beyond_turnover=True) for one in rounds),
         wrong=wrong,

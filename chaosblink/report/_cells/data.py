@@ -10,7 +10,7 @@ from chaosblink.judgement._impact.rulings import Ruling
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, Tally
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.report._cells.answer import NOT_MEASURED, NOTHING, Answer, Numbers, but, unmeasured
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS
+from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS, UNKNOWN
 
 KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 _WAYS = {AS_CLIENTS: "through the service", DIRECTLY: "sent straight to a server"}
@@ -26,6 +26,8 @@ def data_cell(data: Data) -> Answer:
     terms = allowed(data.promise) + with_wait if data.promise else NOTHING
     numbers: Numbers = {"lost": data.lost, "phantom": data.phantom, "duplicate": data.duplicate}
     answer = Answer(counted, terms, data.verdict, numbers, [*_details(data)], figure="none")
+    if data.promise and data.promise.verdict == UNKNOWN:
+        answer = replace(answer, figure=NOT_MEASURED)
     if data.lost:
         answer = with_loss(answer, data.lost, data.promise, data.only_confirmed)
     if data.phantom or data.duplicate:
