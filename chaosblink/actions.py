@@ -10,7 +10,7 @@ from typing import Any
 
 from chaosblink.activities import breaking, failing, inject_fault, release
 from chaosblink.arguments import add_activities, convert_calls
-from chaosblink.injection import timed
+from chaosblink.injection import _lapses, timed
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.staged import Staging, carry_through
@@ -178,7 +178,8 @@ def revert(victim: str = "") -> list[str]:
     With `victim`, undo only faults injected with the same selector.
     """
     with failing():
-        done = rollback(open_target(), victim)
+        _lapses.record(target := open_target(), victim)
+        done = rollback(target, victim)
     if not victim:
         release()
     for line in done:

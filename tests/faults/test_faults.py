@@ -16,7 +16,7 @@ from chaosblink import faults
 from chaosblink.faults import FaultError
 from chaosblink.faults.effect import Effect, snapshot
 from chaosblink.history import read_events
-from chaosblink.injection import driver, journal
+from chaosblink.injection import _lapses, driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
@@ -220,6 +220,22 @@ def test_every_step_is_on_the_timeline(target: ProcessTarget, tmp_path: Path, mo
     assert [event.data["event"] for event in events] == ["injecting", "bitten", "reverted", "healed"]
     assert {event.data["id"] for event in events} == {effect.id}
     assert events[1].at == effect.t0
+
+
+@pytest.mark.parametrize(("meddling", "lapses"), [("none", False), ("thaw", True), ("kill", False), ("restart", False)])
+def test_a_freeze_lapses_only_if_the_same_life_goes_on(target, tmp_path, monkeypatch, meddling, lapses) -> None:
+    monkeypatch.setenv("CHAOSBLINK_ROUND", str(tmp_path))
+    thawed, _ = _inject(target, "pause", "identity/*").victims
+    for pid in thawed.processes if meddling != "none" else ():
+        psutil.Process(pid).send_signal(signal.SIGCONT if meddling == "thaw" else signal.SIGKILL)
+    if meddling in ("kill", "restart"):
+        until(lambda: not any(map(_lives, thawed.processes)), 10, "it is gone")
+    if meddling == "restart":
+        target.start(next(each for each in target.instances() if each.name == thawed.instance))
+    _lapses.record(target)
+    driver.rollback(target)
+    events = [event.data for event in read_events(tmp_path / "timeline.jsonl")]
+    assert [each["victims"] for each in events if each["event"] == "lapsed"] == ([[thawed.instance]] if lapses else [])
 
 
 def test_an_effect_is_json(target: ProcessTarget) -> None:

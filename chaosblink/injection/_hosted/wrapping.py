@@ -85,6 +85,10 @@ class _Wrapper(HostedFault):
         if escaped:
             raise FaultError(f"{self.name}: {', '.join(escaped)} {wrong}")
 
+    def holds(self, victim: Victim) -> bool:
+        """Return whether anything of the fault is in place. Its residue would also count the armed timer."""
+        return bool(self._run(victim, "left_everything"))
+
     def restore(self, effect: Effect) -> _storage.Undone:
         """End a fault of the disk, and wait until the servers work. The script starts one that is down or stuck."""
         for_each(effect.victims, lambda victim: self._run(victim, "end_disk"))

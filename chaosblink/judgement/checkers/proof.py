@@ -22,6 +22,9 @@ def check(recorded: Round, bound: float) -> Finding:
     landed = {bite.data.get("id") for bite in bites}
     if failed := [event.data for event in recorded.faults("injecting") if event.data.get("id") not in landed]:
         return unknown(f"no proof that the fault hit: {failed[0].get('fault')} of {failed[0].get('selector')}")
+    if lapsed := [event.data for event in recorded.faults("lapsed")]:
+        which = f"{lapsed[0]['fault']} of {names(lapsed[0]['victims'])}"
+        return unknown(f"something else ended the fault before we did: {which}")
     victims = [str(victim) for victim in recorded.settings.get("victims", [])]
     if not victims:
         return unknown("round.json names no victim")

@@ -107,6 +107,13 @@ def test_a_second_fault_that_never_took_effect_is_unknown() -> None:
     assert "disk-loss of redis/replica@3" in finding.why
 
 
+def test_a_fault_that_something_else_has_ended_is_unknown() -> None:
+    lapsed = Event(T0 + SECOND, "fault", {"event": "lapsed", "fault": "pause", "victims": ["postgresql-0"]})
+    finding = proof.check(a_round([], [bitten(pid=4, frozen_at=T0), lapsed]), 0)
+    assert finding.verdict == "unknown"
+    assert finding.why == "something else ended the fault before we did: pause of postgresql-0"
+
+
 def test_a_fault_without_victims_or_effect_is_unknown() -> None:
     assert proof.check(a_round([], [bitten(pid=4)], victims=[]), 0).verdict == "unknown"
     silent = a_round([])

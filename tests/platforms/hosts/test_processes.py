@@ -17,6 +17,8 @@ from chaosblink.clients import workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec
+from chaosblink.history import read_events
+from chaosblink.injection import _lapses
 from chaosblink.waiting import until
 from tests.support import user_commands
 from tests.support.claims import free_port
@@ -52,6 +54,16 @@ def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
     with in_use(file) as target, injected(target, "kill", "redis/replica") as effect:
         [victim] = effect.victims
         assert target.servers[victim.instance][1].lifetime().pid != victim.pid
+
+
+def test_a_freeze_that_somebody_else_ends_has_lapsed(file, caller, tmp_path):
+    caller("CHAOSBLINK_ROUND", tmp_path)
+    with in_use(file) as target, injected(target, "pause", "redis/replica") as effect:
+        _lapses.record(target)
+        os.kill(effect.victims[0].pid, signal.SIGCONT)
+        _lapses.record(target)
+    events = [event.data["event"] for event in read_events(tmp_path / "timeline.jsonl") if event.kind == "fault"]
+    assert events == ["injecting", "bitten", "lapsed", "reverted", "healed"]
 
 
 @needs_root
