@@ -29,7 +29,7 @@ sentinel: {namespace: shop, selector: app=cache, master: baskets}
 VICTIM, DOWN_AFTER_MS = "cache-2", 10_000
 WATCHED_S = 20
 """Longer than a kubelet waits before it tries again to make a container."""
-KILL, ALONE = "redis-master-kill", "redis-master-restart-isolated"
+KILL, FREEZE, ALONE = "redis-master-kill", "redis-master-freeze", "redis-master-restart-isolated"
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +39,7 @@ def installed(mine: Path) -> None:
     cluster.apply("shop", products.FILES / "busy.yaml")
     kubectl("shop", "rollout", "status", "statefulset/cache", "--timeout=240s")
     (mine / "shop.yaml").write_text(FILE)
-    allow("shop.yaml")
+    allow("shop.yaml", "power-off")
 
 
 @pytest.fixture
@@ -123,8 +123,8 @@ def test_a_partition_cuts_off_the_peers_and_the_api(target: DescribedTarget) -> 
 
 
 @pytest.mark.usefixtures("writes")
-@pytest.mark.parametrize("name", ["lag", "packet-loss", "slow-disk", "full-disk"])
-def test_the_agent_undoes_a_bad_link_or_disk_by_itself(target: DescribedTarget, name: str) -> None:
+@pytest.mark.parametrize("name", ["pause", "isolate", "power-off", "lag", "packet-loss", "slow-disk", "full-disk"])
+def test_the_agent_undoes_a_fault_by_itself(target: DescribedTarget, name: str) -> None:
     """The victim is a replica, so what lags here is its acknowledgements."""
     peers = {each.name: each.address for each in target.instances("redis") if each.name != VICTIM}
     fault = AgentFault(target, name, 15, {"followers": peers} if name == "lag" else {})
@@ -148,6 +148,10 @@ def test_a_kill_lasts_until_the_failover_although_the_bound_has_passed() -> None
     run = Run("shop.yaml", KILL)
     assert "failed over:" in run.of(KILL, "one-failover")["why"]
     assert run.of(KILL, "writes-within")["measured"]["max"] > DOWN_AFTER_MS / 2
+
+
+def test_a_freeze_holds_until_its_undo() -> None:
+    assert "failed over:" in Run("shop.yaml", FREEZE).of(FREEZE, "one-failover")["why"]
 
 
 def test_a_leader_restarts_inside_a_partition() -> None:
