@@ -7,7 +7,7 @@ import psycopg
 import pytest
 import redis
 
-from chaosblink import components
+from chaosblink import components, faults
 from chaosblink.injection.on_hosts import _all_kinds
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.selectors import resolve
@@ -17,7 +17,7 @@ from tests.support.servers import newest_servers, patroni_servers, redis_servers
 from tests.support.user_commands import in_use, injected, one_round, repeated, written
 
 pytestmark = pytest.mark.long
-KEEP_THE_LEADER = ("lag", "packet-loss", "slow-disk")
+KEEP_THE_LEADER = ("delay", "lag", "packet-loss", "slow-disk")
 
 
 @contextmanager
@@ -65,6 +65,8 @@ def test_a_fault_hits_the_leader_and_all_servers_work_after_its_undo(servers, fa
     content, write, until_steady = servers
     until_steady()
     with in_use(written(tmp_path, content)) as target, repeated(write):
+        if "netem" in (why := faults.refusal(fault, target)):
+            pytest.skip(why)
         store = components.of(target, next(iter(content)))
         until(lambda: store.redundant().ok, 120, "all servers work", every=1)
         [leader] = resolve(target, selector := f"{store.name}/{store.leading}")
