@@ -7,7 +7,8 @@ import psycopg
 import pytest
 import redis
 
-from chaosblink import components, faults
+from chaosblink import components
+from chaosblink.faults.slow_link import Delay
 from chaosblink.injection.on_hosts import _all_kinds
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.selectors import resolve
@@ -65,11 +66,11 @@ def test_a_fault_hits_the_leader_and_all_servers_work_after_its_undo(servers, fa
     content, write, until_steady = servers
     until_steady()
     with in_use(written(tmp_path, content)) as target, repeated(write):
-        if "netem" in (why := faults.refusal(fault, target)):
-            pytest.skip(why)
         store = components.of(target, next(iter(content)))
         until(lambda: store.redundant().ok, 120, "all servers work", every=1)
         [leader] = resolve(target, selector := f"{store.name}/{store.leading}")
+        if fault == Delay.name and (why := Delay.host_lacks(target.server(leader))):
+            pytest.skip(why)
         peers = peers_of(target, leader)
         arguments = {"kill": {"stays_down": True}, "lag": {"followers": [each.name for each in peers]}}
         with injected(target, fault, selector, ttl=300, **arguments.get(fault, {})):
