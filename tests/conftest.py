@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.terminal import ENCODING
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
@@ -26,6 +27,14 @@ gc.set_threshold(50_000)  # a recorded round is tens of thousands of objects wit
 
 def pytest_collection_finish():
     gc.freeze()  # modules and collected tests stay to the end, so the collector need not visit them again
+
+
+@pytest.fixture(scope="module", autouse=True)
+def strict_tls():
+    """A platform that a test opens may relax TLS for the whole process, so end that with the test's module."""
+    yield
+    for laxer in (BY_ADDRESS, UNVERIFIED):
+        os.environ.pop(laxer, None)
 
 
 @pytest.fixture(scope="session")
