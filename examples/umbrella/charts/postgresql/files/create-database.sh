@@ -5,4 +5,7 @@ exec psql --set ON_ERROR_STOP=1 "$1" <<'SQL'
 \getenv password APP_PASSWORD
 CREATE USER :"name" PASSWORD :'password';
 CREATE DATABASE :"name" OWNER :"name";
+-- Three conformance rules read pg_hba.conf with this account.
+\connect :"name"
+GRANT EXECUTE ON FUNCTION pg_hba_file_rules() TO :"name";
 SQL
