@@ -35,12 +35,13 @@ class Nearby:
 
     remedy = ""
     """What the user can do if a partition does not separate a victim from its peers."""
+    network = NearbyNetwork
 
     def __init__(self, target: Supervised, fault: ServerFault, victims: list[Victim]) -> None:
         self._target, self._fault, self._pairs = target, fault, pairs(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
         self.moments: dict[str, int] = {}
-        self.networks = [NearbyNetwork(target, fault, *each, self.moments, self.remedy) for each in self._pairs]
+        self.networks = [self.network(target, fault, *each, self.moments, self.remedy) for each in self._pairs]
         self.evidence = [each.evidence for each in self.networks]
         self._all = [(*pair, evidence) for pair, evidence in zip(self._pairs, self.evidence, strict=True)]
 

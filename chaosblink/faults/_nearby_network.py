@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -59,12 +58,13 @@ class NearbyNetwork:
         return Span(asked, time.monotonic_ns())
 
     def prove_drop(self, after: int, within: float) -> Span:
-        if self._is_partition:
-            proof = first_drop(self.instance.name, partial(self._target.dropped, self.instance), after, within, 0.005)
-        else:
-            proof = first_drop(self.instance.name, lambda: int(self.run("dropped") or 0), after, within, 0.05)
+        proof = first_drop(self.instance.name, self.dropped, after, within, 0.005 if self._is_partition else 0.05)
         self.evidence |= proof
         return Span(proof["first_drop_after"], proof["first_drop_before"])
+
+    def dropped(self) -> int | None:
+        """Return the counter of the fault's rules."""
+        return self._target.dropped(self.instance) if self._is_partition else int(self.run("dropped") or 0)
 
     def prove_partition(self) -> None:
         target, name, spared = Abilities(self._target), self.instance.name, not self._plan["clients"]

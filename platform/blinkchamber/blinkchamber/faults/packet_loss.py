@@ -1,4 +1,4 @@
-"""Packet loss: drop a random share of the packets to and from a server."""
+"""Packet loss on the bridge of a local platform, where the sender cannot see that a packet was dropped."""
 
 from __future__ import annotations
 
@@ -6,44 +6,44 @@ import time
 from functools import partial
 
 from blinkchamber.local import network
-from blinkchamber.local.target import LocalTarget
-from chaosblink.faults.effect import Effect, Needs, Victim, instances_of, pairs, whole_number
-from chaosblink.waiting import until
+from chaosblink.faults import links
+from chaosblink.faults._nearby import Nearby
+from chaosblink.faults._nearby_network import NearbyNetwork
+from chaosblink.faults._verbs import Span
+from chaosblink.faults.links import FIRST_DROP_S as FIRST_DROP_S
+from chaosblink.platforms.hosts import rules
 
-FIRST_DROP_S = 30.0
-"""At 1 %, a server with 30 packets a second almost certainly loses one in this time."""
+
+class _BridgePort(NearbyNetwork):
+    def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
+        self._lose = partial(network.lose, self._target.layout, self.instance, percent)
+
+    def apply(self) -> Span:
+        asked = time.monotonic_ns()
+        self._lose()
+        return Span(asked, time.monotonic_ns())
+
+    def undo(self) -> None:
+        network.mend(self._target.layout, self.instance, network.LOSS)
+
+    def left(self) -> list[str]:
+        return [] if self.dropped() is None else [f"{self.instance.name} still loses packets"]
+
+    def dropped(self) -> int | None:
+        return network.dropped(self._target.layout, self.instance, network.LOSS)
 
 
-class PacketLoss:
-    """A lossy link, proven by the drop counter. t0 is the earliest moment at which a packet can be lost."""
+class _OnTheBridge(Nearby):
+    network = _BridgePort
 
-    needs = Needs.NAMESPACES
 
-    def __init__(self, target: LocalTarget, percent: int = 10) -> None:
-        self._target, self._percent = target, whole_number("packet-loss: percent", percent, 1, 99)
+class PacketLoss(links.PacketLoss):
+    """The engine's fault, with its rules on the bridge."""
+
+    place = _OnTheBridge
 
     @staticmethod
     def lacks() -> str:
         """Return what this machine lacks for the fault."""
         why = network.trial("nft 'add table t; add chain t c; add rule t c numgen random mod 2 < 1 drop'")
         return why and f"random numbers in nftables ({why})"
-
-    def inject(self, victims: list[Victim]) -> Effect:
-        """Start dropping and return once each victim has lost a packet."""
-        asked, proofs = time.monotonic_ns(), []
-        for victim, instance in pairs(self._target, victims):
-            network.lose(self._target.layout, instance, self._percent)
-            dropped = partial(network.dropped, self._target.layout, instance, network.LOSS)
-            proofs.append(victim.life | {"dropped": until(dropped, FIRST_DROP_S, f"{instance.name} loses a packet")})
-        return Effect("packet-loss", victims, asked, {"asked": asked, "percent": self._percent, "victims": proofs})
-
-    def revert(self, effect: Effect) -> None:
-        for instance in instances_of(self._target, effect.victims):
-            network.mend(self._target.layout, instance, network.LOSS)
-
-    def residue(self, victims: list[Victim]) -> list[str]:
-        return [
-            f"{instance.name} still loses packets"
-            for instance in instances_of(self._target, victims)
-            if network.dropped(self._target.layout, instance, network.LOSS) is not None
-        ]
