@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
+from typing import Literal
+
+from chaosblink._traits import Traits
 
 LEADER, WRITES, PROXY = "leader", "writes", "proxy"
 """The stages in which servers wait: until another one leads, it acknowledges a write, and new connections reach it."""
@@ -31,13 +35,20 @@ class Wait:
     proxy: str = ""
     """For the stage `PROXY`, the name of what has to follow the new leader."""
     faults: str = ""
-    """A pattern of the faults after which it occurs; empty for any."""
+    """A pattern of the faults after which it occurs; empty for any. `after` says the same by their traits."""
     limit: str = ""
     """A sentence on the lowest value that the product accepts, without a full stop."""
     values: dict[str, str] = field(default_factory=dict, hash=False)
     """The live settings behind it, by which two runs are compared."""
     component: str = ""
     """Whose wait it is, in a round that may hit any server."""
+    after: Literal["", "silence", "death"] = ""
+    """Whether it occurs only if the leader stops answering, or only if it dies while its machine answers."""
+
+    def follows(self, fault: str, traits: Traits) -> bool:
+        """Return whether it can occur after this fault."""
+        seen = "silence" if traits.hangs or traits.silent else "death" if traits.sudden else ""
+        return self.after in ("", seen) and re.search(self.faults, fault) is not None
 
     def accounts_for(self, start_ms: float, end_ms: float) -> bool:
         """Return whether a stage ended within the range, and waited for at least half of its time.

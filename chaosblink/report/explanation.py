@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from dataclasses import dataclass, field, replace
 
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
@@ -163,7 +162,7 @@ def _rest(away: Away[RoundFigures], before: list[Spent], start_ms: float, end_ms
 
 
 def _waits(course: Course, stage: str) -> list[Wait]:
-    return [wait for wait in course.waits if wait.stage == stage and re.search(wait.faults, course.fault)]
+    return [wait for wait in course.waits if wait.stage == stage and wait.follows(course.fault, course.traits)]
 
 
 def _outlasting(spent: Spent, course: Course) -> Wait | None:

@@ -119,7 +119,12 @@ def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():
 
 @pytest.mark.parametrize(
     ("spared", "fault", "name"),
-    [(True, "kill", "primary_start_timeout"), (True, "pause", "ttl"), (False, "kill", "ttl")],
+    [
+        (True, "kill", "primary_start_timeout"),
+        (True, "pause", "ttl"),
+        (True, "power-off", "ttl"),
+        (False, "kill", "ttl"),
+    ],
 )
 def test_patronis_start_timeout_counts_only_if_it_outlives_a_kill(spared, fault, name):
     assert f"(`{name}`)" in said(leader=24, fault=fault, waits=of_patroni('{"master_start_timeout": 20}', spared))

@@ -113,7 +113,7 @@ def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
         values = {name: str(live[name]) for name in PATRONI}
         values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}
         for wait in _until_key_expires(seconds["ttl"], seconds["loop_wait"], seconds["retry_timeout"]):
-            yield replace(wait, values=values, faults="pause|isolate" if spared else "")
+            yield replace(wait, values=values, after="silence" if spared else "")
         if spared:
             yield _until_restarts_end(seconds["primary_start_timeout"], seconds["loop_wait"])
 
@@ -151,7 +151,7 @@ def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
         most_ms=1000 * (start_timeout + 2 * loop_wait),
         says=f"Patroni outlived PostgreSQL, and tries for up to {start_timeout:g} s to start it again",
         settings=("primary_start_timeout",) if start_timeout else (),
-        faults="kill",
+        after="death",
         limit=_EDIT if start_timeout else "",
     )
 
