@@ -15,7 +15,6 @@ from chaosblink.judgement._impact.measured import since_first_success as since_f
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline
 from chaosblink.report._overview.maintenance import Watched, watched
-from chaosblink.report._overview.stated_load import sent
 from chaosblink.report.evidence import Evidence, evidence
 from chaosblink.report.recovery import Course, course
 from chaosblink.report.staged import Hit, hits
@@ -49,8 +48,6 @@ class RoundFigures(Measured):
     course: Course = field(default_factory=Course)
     evidence: Evidence = field(default_factory=Evidence)
     maintenance: Watched | None = None
-    sent: dict[str, float] = field(default_factory=dict)
-    """The requests a second that each source of load really sent."""
 
     @property
     def name(self) -> str:
@@ -135,5 +132,4 @@ def figures(recorded: Round) -> RoundFigures:
         course=way_back,
         evidence=evidence(recorded, way_back),
         maintenance=watched(recorded),
-        sent=sent(recorded),
     )

@@ -13,7 +13,7 @@ import msgspec
 
 from chaosblink import scalars, yaml_files
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._harm import HARM
+from chaosblink.judgement._ceilings import Excess, compare, harm_of, is_time, worst_figure
 from chaosblink.report.verdict_view import FAIL, Row, amount
 from chaosblink.signoff.signature import Waiver, is_text
 
@@ -57,63 +57,25 @@ class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
 
     def limit(self, row: Row) -> float | None:
         """Return the ceiling as a count or in ms; None without one, or if it is a time and the verdict has none."""
-        try:
-            return (
-                scalars.duration(self.ceiling, "ms")
-                if _is_time(row) or self._limits_harm(row)
-                else scalars.number(str(self.ceiling))
-            )
-        except ValueError:
-            return None
+        return compare(row, self.ceiling).limit
 
     def excess(self, row: Row) -> str:
         """Return how a verdict is worse than the ceiling; empty if it is not, or if there is no ceiling."""
-        if self.ceiling is None:
-            return ""
-        limit, worst, unit = self.limit(row), _worst(row), self._unit(row)
-        if self._limits_harm(row):
-            if _harm(row)["total_loss"]:
-                return "lost even the oldest writes, and no time covers that"
-            worst = _harm(row)["ms"]
-        if worst is None:
-            return "has a round that no figure describes, so no ceiling covers it"
-        if limit is None:
-            return f"counts {row['unit']}, but its ceiling is a time"
-        if worst > limit:
-            return f"reached {amount(worst, unit)}, and its ceiling is {amount(limit, unit)}"
-        return ""
-
-    def _limits_harm(self, row: Row) -> bool:
-        return self._is_duration and bool(_harm(row)) and not _is_time(row)
-
-    def _unit(self, row: Row) -> str:
-        return "ms" if self._limits_harm(row) else row["unit"]
-
-    @property
-    def _is_duration(self) -> bool:
-        return isinstance(self.ceiling, str) and self.ceiling.strip()[-1].isalpha()
+        found = compare(row, self.ceiling)
+        worst, limit = amount(found.worst, found.unit), amount(found.limit, found.unit)
+        return {
+            None: "",
+            Excess.TOTAL_LOSS: "lost even the oldest writes, and no time covers that",
+            Excess.NO_FIGURE: "has a round that no figure describes, so no ceiling covers it",
+            Excess.WRONG_UNIT: f"counts {row['unit']}, but its ceiling is a time",
+            Excess.ABOVE: f"reached {worst}, and its ceiling is {limit}",
+        }[found.excess]
 
     @property
     def waivers(self) -> list[Waiver]:
         """One waiver for each of its promises."""
         named = [self.promise] if isinstance(self.promise, str) else self.promise
         return [Waiver(promise, self.until, " ".join(self.reason.split())) for promise in named]
-
-
-def _is_time(row: Row) -> bool:
-    return str(row["unit"]).partition(" ")[0] == "ms"
-
-
-def _worst(row: Row) -> float | None:
-    """Return the worst round's figure; None if a round has none, or if something else broke the promise."""
-    rounds = (row["measured"] or {}).get("rounds") or [None]
-    if None in rounds or (row["verdict"] == FAIL and max(rounds) <= (row["bound"] or 0)):
-        return None
-    return float(max(rounds))
-
-
-def _harm(row: Row) -> Row:
-    return (row["measured"] or {}).get(HARM, {})
 
 
 def _counts_clients(row: Row) -> bool:
@@ -129,11 +91,11 @@ def _seconds_with_room(ms: float) -> int:
 
 def _offered_ceiling(row: Row) -> str:
     """Return a ceiling with room for variation; empty if no figure measures the harm."""
-    if (worst := _worst(row)) is None:
+    if (worst := worst_figure(row)) is None:
         return ""
-    if harm := _harm(row):
+    if harm := harm_of(row):
         return "" if harm["ms"] is None else f"{_seconds_with_room(harm['ms'])}s"
-    if _is_time(row):
+    if is_time(row):
         return f"{_seconds_with_room(worst)}s"
     if row["unit"].startswith(_OPERATIONS):
         return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaosblink.judgement import _outcome_rules
+from chaosblink.judgement._ceilings import harm_of, is_duration
 from chaosblink.judgement._impact.rulings import AMISS
 from chaosblink.judgement._impact.rulings import key as key
 from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
@@ -22,7 +23,7 @@ from chaosblink.report._deciding.known_failures import about
 from chaosblink.report._deciding.outcome_facts import Facts
 from chaosblink.report._deciding.suggestions import Suggestion
 from chaosblink.report.circumstances import Failure
-from chaosblink.report.known import Known, _counts_clients, _harm
+from chaosblink.report.known import Known, _counts_clients
 from chaosblink.report.verdict_view import (
     FAIL,
     NOT_RUN,
@@ -194,9 +195,9 @@ def _without_ceiling(entries: list[Known], verdicts: list[Row]) -> Iterator[str]
     measured = [row for row in verdicts if row["unit"] and word_of(row) not in (UNKNOWN, NOT_RUN)]
     if found := [key(row) for row in measured if any(each.ceiling is None for each in about(row, entries))]:
         yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(found)}."
-    slow = [row for row in measured if _counts_clients(row) and _harm(row).get("ms")]
+    slow = [row for row in measured if _counts_clients(row) and harm_of(row).get("ms")]
     if found := [
-        key(row) for row in slow if any(each.ceiling and not each._is_duration for each in about(row, entries))
+        key(row) for row in slow if any(each.ceiling and not is_duration(each.ceiling) for each in about(row, entries))
     ]:
         yield f"Warning: a count of clients passes however slow they get. Use a time as the ceiling of {names(found)}."
 

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import zip_longest
 
 from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, by_victims
+from chaosblink.judgement._impact.single_points import CHECKER as CHECKER
 from chaosblink.report.figures import ExperimentFigures
-from chaosblink.report.verdict_view import NOT_TIMED, title, word_of
+from chaosblink.report.verdict_view import title
 
-CHECKER = "served_without"
-NEEDED, ACCEPTED, NOT_KNOWN, SPARE = range(4)
-"""What a round shows about its victims. If rounds differ, the first of these counts."""
 TOGETHER = " + "
 
 
@@ -41,22 +39,7 @@ class SinglePoints:
 
 def single_points(promised: Mapping[str, Sequence[Judged]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
     """Sort the victims of all rounds that took servers away."""
-    shown: dict[str, int] = {}
-    for name, state in _rounds(promised, {each.name: each for each in experiments}):
-        shown[name] = min(state, shown.get(name, SPARE))
-    return SinglePoints(*(sorted(name for name in shown if shown[name] == state) for state in range(4)))
-
-
-def _rounds(
-    promised: Mapping[str, Sequence[Judged]], experiments: Mapping[str, ExperimentFigures]
-) -> Iterator[tuple[str, int]]:
-    """Yield each round's victims, or its experiment if it had none, and what it shows."""
-    for name, judged in promised.items():
-        ran = experiments.get(name)
-        victims = [one.recorded.settings.get("victims") for one in ran.rounds] if ran else [None]
-        for verdict, promise in (pair for pair in judged if pair[1].checker == CHECKER):
-            needed = ACCEPTED if promise.arguments.get("accepted") else NEEDED
-            needed = NOT_KNOWN if word_of(verdict) == NOT_TIMED else needed  # the machine may be the cause
-            for hit, not_served in zip_longest(victims, (verdict.get("measured") or {}).get("rounds") or ()):
-                state = NOT_KNOWN if not hit or not_served is None else needed if not_served else SPARE
-                yield TOGETHER.join(sorted(map(str, hit or [title(name)]))), state
+    found = by_victims(promised, {each.name: [one.recorded for one in each.rounds] for each in experiments})
+    shown = {title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in found.items()}
+    states = (NEEDED, ACCEPTED, NOT_KNOWN, SPARE)
+    return SinglePoints(*(sorted(name for name in shown if shown[name] == state) for state in states))

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import OWN_LOAD, Arrival
+from chaosblink.judgement._impact import measured
 from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.promises import Promise, store
 from chaosblink.judgement.recorded_run import Run, RunExperiment
@@ -82,5 +83,5 @@ def test_a_round_of_an_earlier_release_keeps_its_verdicts():
 def test_the_page_says_what_was_really_sent():
     rounds = [loaded(20), loaded(10)]
     rounds[0].operations += around([("ok", 5)], OWN_LOAD, 250) + around([("ok", 5)], "http-shop/read", 200)
-    said = stated_load.of_run([], [*map(stated_load.sent, rounds)])
+    said = stated_load.of_run([], [*map(measured.sent, rounds)])
     assert said == "Requests really sent each second: 4 by your locustfile, 5 to your paths, 10 to 20 by Locust."

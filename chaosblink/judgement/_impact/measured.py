@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, NamedTuple
 
-from chaosblink.history import LOCUST, OWN_PATH, Operation
+from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation
 from chaosblink.judgement._impact.served import LockedOut, Served, locked_out, people, served
 from chaosblink.judgement._impact.stages import Blame, blame, has_leader
 from chaosblink.judgement.checkers import _maintenance
@@ -100,6 +100,8 @@ class Measured:
     libraries: dict[str, float] = field(default_factory=dict)
     """The ms without service of each stock client."""
     locked_out: LockedOut = field(default_factory=LockedOut)
+    sent: dict[str, float] = field(default_factory=dict)
+    """The requests a second that each source of load really sent."""
 
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
@@ -110,6 +112,18 @@ class Measured:
 def has_a_store(rounds: Sequence[Measured]) -> bool:
     """Return whether we wrote to a store ourselves. Its figures then stand apart from those of the application."""
     return any(not each.store.startswith(OWN_PATH) for one in rounds for each in one.stores)
+
+
+def sent(recorded: Round) -> dict[str, float]:
+    """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
+    found: dict[str, float] = {}
+    for path, client in recorded.clients.items():
+        source = "to your paths" if path.startswith(OWN_PATH) else ""
+        source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
+        starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
+        if source and starts and starts[-1] > starts[0]:
+            found[source] = found.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+    return found
 
 
 def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> Measured:
@@ -134,6 +148,7 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
         kinds_of_writes=kinds_of_writes,
         only_confirmed=only_confirmed,
         overlaps=two_leaders(recorded),
+        sent=sent(recorded),
     )
     if (t0 := recorded.t0) is None:
         return found

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
 
+from chaosblink.judgement._ceilings import compare
 from chaosblink.judgement._impact.rulings import AMISS, key
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
@@ -30,7 +31,7 @@ def match(rows: list[Row], entries: list[Known], checkers: Mapping[str, str]) ->
     covered, above_ceiling, uncovered = {}, {}, set()
     for row in (row for row in rows if word_of(row) in AMISS):
         listed = about(row, entries) if may_be_known(row, checkers) else []
-        if within_ceiling := [entry for entry in listed if not entry.excess(row)]:
+        if within_ceiling := [entry for entry in listed if not compare(row, entry.ceiling).excess]:
             covered[key(row)] = _waiver(row, max(within_ceiling, key=lambda entry: entry.until))
         else:
             uncovered.add(key(row))
@@ -63,7 +64,8 @@ def expired(entries: list[Known], day: date) -> Iterator[Failure]:
 
 
 def _waiver(row: Row, entry: Known) -> Waiver:
-    ceiling = "" if entry.ceiling is None else amount(entry.limit(row), entry._unit(row))
+    compared = compare(row, entry.ceiling)
+    ceiling = "" if entry.ceiling is None else amount(compared.limit, compared.unit)
     return replace(entry.waivers[0], promise=key(row), ceiling=ceiling)
 
 

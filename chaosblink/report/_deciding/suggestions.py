@@ -8,6 +8,7 @@ from dataclasses import dataclass
 import yaml
 
 from chaosblink.history import OWN_PATH
+from chaosblink.judgement._ceilings import harm_of
 from chaosblink.judgement._harm import HARM, SPOILT_BY_LOSS
 from chaosblink.judgement._impact.rulings import key
 from chaosblink.judgement.checkers import checker
@@ -39,7 +40,7 @@ class Suggestion:
 
 def entries(facts: Facts, failing: list[Row]) -> dict[str, str]:
     """Return the line for `--known` of each failure that may be accepted, by `experiment/promise`."""
-    ruined = {row["experiment"] for row in failing if known._harm(row).get("total_loss")}
+    ruined = {row["experiment"] for row in failing if harm_of(row).get("total_loss")}
     broken = [row for row in failing if word_of(row) == FAIL and row["experiment"] not in ruined]
     bounded = [row for row in broken if not row["unit"] or _has_limit(row, facts.checkers.get(row["promise"]))]
     return {key(row): known.entry_for(key(row), row, facts.day) for row in bounded if may_be_known(row, facts.checkers)}
@@ -48,7 +49,7 @@ def entries(facts: Facts, failing: list[Row]) -> dict[str, str]:
 def _has_limit(row: Row, checked_by: str | None) -> bool:
     """Return whether a ceiling can limit the harm. A bare count of lost items cannot, because it may be all of them."""
     is_loss = checked_by and checker(checked_by).is_about_loss
-    return bool(known._offered_ceiling(row) and (known._harm(row) or not is_loss))
+    return bool(known._offered_ceiling(row) and (harm_of(row) or not is_loss))
 
 
 def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
@@ -77,7 +78,7 @@ def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
 
 def _place(row: Row, promise: Promise) -> Place | None:
     """Return where a `may_lose` would replace this promise with one that bounds the loss."""
-    store = known._harm(row).get("may_lose")
+    store = harm_of(row).get("may_lose")
     is_watch = row["experiment"] == "watched-maintenance"
     if not store or not (is_watch or promise.source == "the platform file") or row["experiment"].endswith("storm"):
         return None

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, store_of
+from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import is_number
@@ -24,18 +24,6 @@ def of_run(rounds: Sequence[tuple[Round, Counter[str]]], achieved: Sequence[Mapp
         where = f" in {names(list(dict.fromkeys(each.experiment for each in mine)))}" if len(by_load) > 1 else ""
         said += [stated([load and load + where], [counts for _, counts in alike]), _of_paths(mine) if load else ""]
     return " ".join(filter(None, [*said, _really_sent(achieved)]))
-
-
-def sent(recorded: Round) -> dict[str, float]:
-    """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
-    found: dict[str, float] = {}
-    for path, client in recorded.clients.items():
-        source = "to your paths" if path.startswith(OWN_PATH) else ""
-        source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
-        starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
-        if source and starts and starts[-1] > starts[0]:
-            found[source] = found.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
-    return found
 
 
 def _really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
