@@ -31,6 +31,7 @@ NAMES = {
         "faults",
         "EFFECT_S FAILED FAULTS Hit Isolate Kill Pause SHUTDOWN_S Stop TRIAL_S UNDOING_S",
     ),
+    "chaosblink.injection.staged": ("fault_lists", "FAULTS"),
     "chaosblink.judgement.checkers.coverage": ("early_rounds", "stalled_ms"),
     "chaosblink.judgement.checkers.durability": ("judgement", "LOSSES"),
     "chaosblink.judgement.checkers.failover": ("judgement", "failover"),
@@ -53,11 +54,13 @@ NAMES = {
     "chaosblink.runs.hold": ("judgement", "ABOUT_OUTAGES"),
     "chaosblink.runs.rates": ("adaptation", "LIGHTEST MOST_CHANGES lower pace_at rise"),
     "chaosblink.runs.round": ("adaptation", "RoundUnderWay.control"),
+    "chaosblink.runs.storm_plan": ("fault_lists", "KINDS"),
     "chaosblink.runs.streams": (
         "adaptation",
         "STARVES_FOR_S Streams.follow_machine Streams.gauge Streams.lighten Streams.outdated Streams.starves "
         "Streams.usage",
     ),
+    "chaosblink.runs.taking_away": ("fault_lists", "ARGUMENTS"),
     "chaosblink.runs.watch": ("adaptation", "Watch.failing"),
 }
 """For a present module, a file in `_retired/`, and the names and members that have gone there."""

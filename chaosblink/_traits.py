@@ -3,13 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from chaosblink import plugins
 
 RECORDED = ("removes", "sudden", "planned", "hangs", "freezes", "silent")
 """The traits that a round's timeline keeps, because a report cannot import the fault."""
+
+
+@dataclass(frozen=True, slots=True)
+class Card:
+    """A way in which storms use a fault. A new or moved card changes the waves of every seed."""
+
+    place: int
+    """Its place in the deck, before that is shuffled."""
+    arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    not_on: tuple[str, ...] = ()
+    """The kinds of platform whose storms leave it out."""
+    only_if: str = ""
+    """An attribute of a store's class that must be true."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +52,12 @@ class Traits:
     """The end of those experiments' names, if it is not the fault's name."""
     splits: bool = False
     """Several victims would also lose each other, so those experiments take one at a time."""
+
+    lasting: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """The arguments that make it last until its undo. Only a fault that would end by itself has any."""
+    staged: Mapping[str, Any] | None = field(default=None, hash=False)
+    """Its arguments in an experiment that waits for a stage of the failover; None if those cannot use it."""
+    cards: tuple[Card, ...] = ()
 
     builds_on: tuple[str, ...] = ()
     """What a server outside a cluster must allow: `kill`, `stop`, `pause` or `isolate`."""
@@ -85,6 +104,11 @@ def rights() -> dict[str, str]:
 def holds_down(fault: str, arguments: Mapping[str, Any]) -> bool:
     """Return whether a fault with these arguments keeps its victims dead until it ends."""
     return bool(arguments.get("stays_down")) or of(fault).holds_down
+
+
+def at_a_stage(fault: str) -> dict[str, Any]:
+    """Return the arguments of a fault in an experiment that waits for a stage of the failover."""
+    return dict(of(fault).staged or {})
 
 
 def for_timeline(fault: str) -> dict[str, Any]:

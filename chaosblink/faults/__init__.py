@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink import plugins
+from chaosblink._traits import Card as Card
 from chaosblink._traits import Traits as Traits
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 

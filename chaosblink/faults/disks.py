@@ -9,7 +9,7 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.faults import _storage
 from chaosblink.faults._server_fault import ServerFault
 from chaosblink.faults._verbs import Left, Servers, Span
@@ -43,7 +43,13 @@ class SlowDisk(DiskFault):
     """Every flush takes `ms` longer."""
 
     name = "slow-disk"
-    traits = Traits(disk="slow", builds_on=("kill",), consent=_CONSENT, by_agents=True)
+    traits = Traits(
+        disk="slow",
+        cards=(Card(7, {"ms": 100}, not_on=("hosts",)),),  # it fails on a store that keeps its data in memory
+        builds_on=("kill",),
+        consent=_CONSENT,
+        by_agents=True,
+    )
     script = assigned(trial="delay_enter=1", oldest_strace="5.11") + script("disk")
 
     def __init__(self, target: Any, ms: int = 100) -> None:
@@ -65,7 +71,13 @@ class NoSpace(DiskFault):
     """The writes that need space fail with ENOSPC."""
 
     name = "full-disk"
-    traits = Traits(disk="full", builds_on=("kill",), consent=_CONSENT, by_agents=True)
+    traits = Traits(
+        disk="full",
+        cards=(Card(8, not_on=("hosts", "kubernetes")),),
+        builds_on=("kill",),
+        consent=_CONSENT,
+        by_agents=True,
+    )
     script = assigned(trial=f"{_storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
 
     def variables(self, _victim: Victim) -> dict[str, object]:

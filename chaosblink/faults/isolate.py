@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.components.server import Deployment
 from chaosblink.faults._nearby_network import ANSWER_S
 from chaosblink.faults._server_fault import ServerFault
@@ -29,6 +29,8 @@ class Isolate(ServerFault):
         hangs=True,
         done="cut off",
         splits=True,
+        staged={"clients": False},  # clients on both sides of the partition can lose writes
+        cards=(Card(3), Card(4, {"outbound": False})),
         builds_on=("isolate",),
         basic=True,
         by_agents=True,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.faults._server_fault import ServerFault
 from chaosblink.faults._verbs import Left, Servers, Span
 
@@ -17,7 +17,17 @@ class Kill(ServerFault):
 
     name = "kill"
     leaves = (Left.DEAD,)
-    traits = Traits(removes="server", sudden=True, done="killed", builds_on=("kill",), basic=True, by_agents=True)
+    traits = Traits(
+        removes="server",
+        sudden=True,
+        done="killed",
+        lasting={"stays_down": True},
+        staged={},
+        cards=(Card(1, {"stays_down": True}),),
+        builds_on=("kill",),
+        basic=True,
+        by_agents=True,
+    )
 
     def __init__(self, target: Any, stays_down: bool = False) -> None:
         """`stays_down`: the victims start again only when the fault is reverted, as if their machine were gone too."""

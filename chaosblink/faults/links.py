@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.faults._server_fault import ServerFault
 from chaosblink.faults._verbs import Left, Servers, Span, reworded
 from chaosblink.faults.effect import Needs, whole_number
@@ -34,7 +34,12 @@ class PacketLoss(_LinkFault):
     """A random share of the packets to and from the server is dropped."""
 
     name = "packet-loss"
-    traits = Traits(builds_on=("isolate",), consent=_CONSENT, by_agents=True)
+    traits = Traits(
+        cards=(Card(6, {"percent": 10}, not_on=("hosts", "kubernetes")),),
+        builds_on=("isolate",),
+        consent=_CONSENT,
+        by_agents=True,
+    )
 
     def __init__(self, target: Any, percent: int = 10) -> None:
         super().__init__(target)

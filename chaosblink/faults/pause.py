@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.faults._server_fault import ServerFault
 from chaosblink.faults._verbs import Left, Servers, Span
 from chaosblink.faults.effect import Effect
@@ -22,6 +22,8 @@ class Pause(ServerFault):
         freezes=True,
         done="frozen",
         way="freeze",
+        staged={},
+        cards=(Card(2),),
         builds_on=("pause",),
         basic=True,
         by_agents=True,

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from chaosblink import components
-from chaosblink._traits import Traits
+from chaosblink._traits import Card, Traits
 from chaosblink.components.server import Deployment
 from chaosblink.faults._nearby_network import ANSWER_S
 from chaosblink.faults._server_fault import ServerFault
@@ -35,6 +35,7 @@ class Delay(ServerFault):
     checks_clients = True
     script = script("netem")
     traits = Traits(
+        cards=(Card(5, {"ms": 100}, not_on=("hosts", "kubernetes")),),
         builds_on=("isolate",),
         consent="A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
         on_request=True,

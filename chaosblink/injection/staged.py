@@ -7,9 +7,9 @@ import random
 import threading
 import time
 from dataclasses import dataclass
-from typing import Any, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
-from chaosblink import components, faults
+from chaosblink import _traits, components, faults
 from chaosblink.faults.effect import Effect, FaultError
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
 from chaosblink.injection import driver, journal
@@ -21,8 +21,6 @@ from chaosblink.platforms.selectors import SEED, name_of, resolve
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
 REVERT = "revert"
-FAULTS: dict[str, dict[str, Any]] = {"kill": {}, "pause": {}, "isolate": {"clients": False}}
-"""The faults and their arguments. Clients stay on both sides of a partition, where they can lose writes."""
 CANDIDATE, FOLLOWER = "candidate", "follower"
 WITHIN_S = 60.0
 """Seconds for a failover to reach its stage, and the longest delay: three times the longest promised failover."""
@@ -46,10 +44,12 @@ class Staging:
         kind = components.KNOWN.get(name)
         if kind is None or not kind.leading or role != kind.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
+        named = {self.fault} if self.then == REVERT else {self.fault, self.then}
+        able = named if all(map(_can_be_staged, named)) else [*filter(_can_be_staged, faults.names())]  # that is slow
         choices = {
-            "fault": [*FAULTS],
+            "fault": [*able],
             "stage": [*(kind.stages or [PROMOTING]), ELAPSED],
-            "then": [REVERT, *FAULTS],
+            "then": [REVERT, *able],
             "whom": [CANDIDATE, FOLLOWER],
         }
         for argument, known in choices.items():
@@ -58,7 +58,7 @@ class Staging:
         if not 0 <= self.delay_s <= WITHIN_S:
             return f"delay takes 0 to {WITHIN_S:g} seconds, not {self.delay_s:g}"
         if self.then == REVERT:
-            return "a kill cannot be ended at a stage: use pause or isolate" if self.fault == "kill" else ""
+            return _cannot_end(self.fault)
         if self.whom == CANDIDATE and self.stage in (DETECTED, ELAPSED):
             return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
         return ""
@@ -67,6 +67,18 @@ class Staging:
         """Return why this cannot work on a platform; empty if it can."""
         visible = self.stage in (PROMOTING, ELAPSED) or isinstance(faults.driver_of(target), ReadsLogs)
         return "" if visible else NEEDS_LOCAL
+
+
+def _can_be_staged(fault: str) -> bool:
+    return _traits.of(fault).staged is not None
+
+
+def _cannot_end(fault: str) -> str:
+    """Return why a fault cannot be ended at a stage; empty if its victim lives on."""
+    if _traits.of(fault).hangs:
+        return ""
+    able = [name for name in faults.names() if _can_be_staged(name) and _traits.of(name).hangs]
+    return f"a {fault} cannot be ended at a stage: use {' or '.join(able)}"
 
 
 @runtime_checkable
@@ -89,8 +101,8 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
 
 def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
     """Do the same without logs, where a stage is a change of role."""
-    held = {"stays_down": True} if staging.fault == "kill" else {}  # a restart could prevent the failover
-    first = inject(target, staging.fault, staging.victim, ttl, None, **FAULTS[staging.fault], **held)
+    held = _traits.of(staging.fault).lasting  # a restart could prevent the failover
+    first = inject(target, staging.fault, staging.victim, ttl, None, **_traits.at_a_stage(staging.fault), **held)
     elapsed = staging.stage == ELAPSED
     sighting = Sighting(ELAPSED, old, "the fault", first.t0) if elapsed else promoted(target, old, ttl)
     due = wait_until_due(sighting, staging)
@@ -100,7 +112,8 @@ def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Ef
         driver.undo(target, journal.path(target, first.id))
     else:
         hit = second_victim(target, staging.whom, old, {sighting.stage: sighting})
-        record(staging, sighting, hit, due, inject(target, staging.then, name_of(hit), ttl, **FAULTS[staging.then]).t0)
+        second = inject(target, staging.then, name_of(hit), ttl, **_traits.at_a_stage(staging.then))
+        record(staging, sighting, hit, due, second.t0)
     return first
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from chaosblink import components, faults
+from chaosblink import _traits, components, faults
 from chaosblink.clients import stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.faults.effect import whole_number
@@ -63,18 +63,14 @@ def victims_among(names: Iterable[str]) -> Victims:
     return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
 
 
-KINDS: tuple[tuple[str, dict[str, Any]], ...] = (
-    ("kill", {"stays_down": True}),
-    ("pause", {}),
-    ("isolate", {}),
-    ("isolate", {"outbound": False}),
-    ("delay", {"ms": 100}),
-    ("packet-loss", {"percent": 10}),
-    ("slow-disk", {"ms": 100}),
-    ("full-disk", {}),
-    ("clock-jump", {"seconds": 300}),
-)
-"""Faults and their arguments."""
+def _cards() -> list[tuple[str, _traits.Card]]:
+    """Return the cards of all installed faults, each with its fault's name, in the order of the deck."""
+    cards = [(name, card) for name in faults.names() for card in _traits.of(name).cards]
+    return sorted(cards, key=lambda each: each[1].place)
+
+
+def _stores_for(card: _traits.Card, victims: Victims) -> list[str]:
+    return [store for store in victims if not card.only_if or getattr(components.KNOWN[store], card.only_if)]
 
 
 def victims_of(target: Target) -> Victims:
@@ -90,11 +86,9 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
 
 def left_out(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
-    # A disk fault fails on a store that keeps its data in memory, and a seed must give the same waves in every release.
-    in_both = ("delay", "packet-loss", "full-disk")
-    spared = {"hosts": (*in_both, "slow-disk"), "kubernetes": in_both}
-    own = dict.fromkeys(spared.get(target.kind, ()), "on your servers, it runs only as an experiment of its own")
-    return {name: why for name, _ in KINDS if (why := own.get(name) or faults.refusal(name, target))}
+    alone = "on your servers, it runs only as an experiment of its own"
+    reasons = {name: alone if target.kind in card.not_on else faults.refusal(name, target) for name, card in _cards()}
+    return {name: why for name, why in reasons.items() if why}
 
 
 def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
@@ -105,8 +99,7 @@ def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | No
     """
     victims = victims_among(stores.names()) if victims is None else victims
     chance, waves = random.Random(seed), []
-    jumping = [store for store in victims if components.KNOWN[store].takes_clock_jumps]
-    kinds = [(name, arguments, jumping if name == "clock-jump" else [*victims]) for name, arguments in KINDS]
+    kinds = [(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
     kinds = [kind for kind in kinds if kind[0] not in without and kind[2]]
     deck = chance.sample(kinds, len(kinds))
     for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):

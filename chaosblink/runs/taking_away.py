@@ -23,8 +23,6 @@ from chaosblink.platforms.server_keys import ACCEPTED, GROUPS
 from chaosblink.probes import LONGEST_FAILOVER_S
 from chaosblink.schemas import did_you_mean
 
-ARGUMENTS: dict[str, dict[str, Any]] = {"kill": {"stays_down": True}}
-
 
 def take_away(
     fault: str, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = TTL_S
@@ -42,7 +40,7 @@ def take_away(
         if whole_machine:
             machines = {_machine(target, each) for each in chosen}
             chosen = [each for each in target.instances() if _machine(target, each) in machines]
-    return [inject_fault(fault, selector_of(batch), ttl, **ARGUMENTS.get(fault, {})) for batch in _batches(chosen)]
+    return [inject_fault(fault, selector_of(batch), ttl, **_traits.of(fault).lasting) for batch in _batches(chosen)]
 
 
 def stays_away(seconds: float) -> float:

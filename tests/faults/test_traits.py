@@ -1,5 +1,8 @@
 """A fault declares its traits, and other modules ask for those instead of its name."""
 
+import ast
+from pathlib import Path
+
 import pytest
 
 from chaosblink import _traits, faults, plugins
@@ -39,3 +42,16 @@ def test_agents_and_rights_cover_the_released_faults():
     usual = {"full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk"}
     assert set(_traits.of_agents()) == usual | set(further)
     assert _traits.rights() == further | {"drain": "drain", "pod-delete": "pod-delete", "rolling-restart": "pod-delete"}
+
+
+def test_no_module_lists_faults_by_name():
+    """The verbs share their names with four faults. Earlier releases stored only names, so their reader has a list."""
+    engine, beyond_verbs = Path(_traits.__file__).parent, {*faults.names()} - {"kill", "stop", "pause", "isolate"}
+    listing = set()
+    for file in engine.rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_text("utf-8"))):
+            items = node.keys if isinstance(node, ast.Dict) else getattr(node, "elts", [])
+            named = {item.value for item in items if isinstance(item, ast.Constant)} & {*faults.names()}
+            if len(named) > 1 and named & beyond_verbs:
+                listing.add(file.relative_to(engine).as_posix())
+    assert listing == {"judgement/_releases.py"}

@@ -13,14 +13,26 @@ from chaosblink.platforms import Instance
 from chaosblink.products.redis.store import Redis
 from chaosblink.runs import experiment, plan, resolver, storm, storm_plan
 from chaosblink.runs.options import Options
-from chaosblink.runs.storm_plan import KINDS, Drawn, Wave, draw
+from chaosblink.runs.storm_plan import Drawn, Wave, draw
+
+IN_STORMS = {"kill", "pause", "isolate", "delay", "packet-loss", "slow-disk", "full-disk", "clock-jump"}
+
+
+def test_a_seed_gives_the_waves_of_earlier_releases():
+    assert [*map(str, draw(1, 150, {}))] == [
+        "wave 1 at 0 s, for 6 s: isolate redis/master and pause vault/leader",
+        "wave 2 at 30 s, for 9 s: clock-jump vault/leader seconds=300 and kill postgresql/primary stays_down=true",
+        "wave 3 at 60 s, for 9 s: isolate redis/master outbound=false and delay postgresql/standby ms=100",
+        "wave 4 at 90 s, for 14 s: full-disk postgresql/standby and slow-disk vault/leader ms=100",
+        "wave 5 at 120 s, for 6 s: packet-loss postgresql/standby percent=10 and pause vault/leader",
+    ]
 
 
 def test_five_minutes_have_every_fault_and_never_two_in_one_store():
     for seed in range(100):
         waves = draw(seed, 300, {})
         assert waves == draw(seed, 600, {})[:10] != draw(seed + 1, 300, {})
-        assert {each.fault for wave in waves for each in wave.faults} == {kind[0] for kind in KINDS}
+        assert {each.fault for wave in waves for each in wave.faults} == IN_STORMS
         assert all(len({each.victim.partition("/")[0] for each in wave.faults}) == 2 for wave in waves)
 
 

@@ -12,6 +12,7 @@ from blinkchamber.components.clocks import CLOCKS
 from blinkchamber.faults import vdso
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components
+from chaosblink.faults import Card, Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.platforms import Instance, processes
 from chaosblink.waiting import until
@@ -26,6 +27,7 @@ class ClockJump:
     """Proven by the time that the server itself tells. t0 is the earliest moment at which its clock can be wrong."""
 
     needs = Needs.NAMESPACES
+    traits = Traits(cards=(Card(9, {"seconds": 300}, only_if="takes_clock_jumps"),))
 
     lacks = staticmethod(vdso.lacks)
 

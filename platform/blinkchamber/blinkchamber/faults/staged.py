@@ -10,14 +10,13 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 
 from blinkchamber.local.target import LocalTarget
-from chaosblink import components
+from chaosblink import _traits, components
 from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.faults.pause import Pause
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, REJOINING
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.injection.staged import (
-    FAULTS,
     FOLLOWER,
     REVERT,
     WITHIN_S,
@@ -110,7 +109,7 @@ def logged_at(line: str) -> int:
 def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
-        first = inject(target, staging.fault, staging.victim, ttl, **FAULTS[staging.fault])
+        first = inject(target, staging.fault, staging.victim, ttl, **_traits.at_a_stage(staging.fault))
         end = _ending(target, first, old) if staging.then == REVERT else None
         with _precedence():
             if staging.stage == ELAPSED:
@@ -148,7 +147,9 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
     try:
         for each in possible:
             selector, victims = f"{each.component}/{staging.whom}", [snapshot(target, each)]
-            entries[each.name] = journal.plan(target, staging.then, FAULTS[staging.then], selector, victims, ttl)
+            entries[each.name] = journal.plan(
+                target, staging.then, _traits.at_a_stage(staging.then), selector, victims, ttl
+            )
             guardian.arm(journal.path(target, entries[each.name].id))
         yield entries
     finally:
