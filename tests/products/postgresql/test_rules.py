@@ -306,6 +306,7 @@ def test_patroni_in_pods(patroni, tmp_path, monkeypatch):
         assert "no etcd was found" in rules.until("postgresql-quorum", "not checked").why
         api.annotations["status"] = '{"conn_url":"postgres://127.0.0.1/postgres","api_url":"http://127.0.0.1/patroni"}'
         rules.until("postgresql-quorum", "pass")
+        assert "only pods can reach its Service" in " ".join(rules.until("postgresql-candidate", "pass").unexamined)
         configure(pause=True)
         with rules.until_fixed("postgresql-manager", "Patroni is paused"):
             configure(pause=None)

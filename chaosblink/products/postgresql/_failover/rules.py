@@ -100,7 +100,8 @@ def candidate(servers: Servers) -> Found:
         yield from found.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
         return
     if not servers.component.service.entrances:
-        yield Unexamined("whether the clients' address leads to the primary, since no `service` is named")
+        cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
+        yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
     if not found.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
     if restoring := [one.name for one in found.candidates if found.state(one).settings.get("restore_command")]:
