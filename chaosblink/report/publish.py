@@ -143,7 +143,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     if compared := comparison_of(folder, own):
         summary = replace(summary, comparison=comparison_view.sentence(compared))
     write(summary, folder)
-    text_files.write_text(folder / "summary.md", "\n".join(markdown(summary)) + "\n")
+    text_files.write_text(folder / "summary.md", "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
     return write_page(
         folder,
         "report.html.j2",

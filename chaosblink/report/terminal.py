@@ -236,8 +236,8 @@ def _stand_ins(summary: Summary) -> str:
     return " ".join([f"Tested with stand-ins for {', '.join(named)}.", *summary.about_stand_ins.values()])
 
 
-def markdown(summary: Summary) -> Iterator[str]:
-    """Write the lines for a CI job's page, with the names from a run or a user escaped."""
+def markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
+    """Write the lines for a CI job's page, with users' text escaped. `warned` has the warnings from before the run."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
     if summary.tested:
         yield f"**{plain(summary.tested)}**\n"
@@ -255,6 +255,7 @@ def markdown(summary: Summary) -> Iterator[str]:
         said = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
         yield f"\n**{said}**<br>{plain(shorten(broken.told or broken.why, LONGEST))}{again}"
     yield from (f"\n{plain(text)}" for text, _ in (*view.below(summary), *view.reach(summary), *view.method(summary)))
+    yield from (f"\nBefore the run: {plain(line)}" for line in warned)
     if summary.stand_ins:
         yield f"\n{plain(_stand_ins(summary))}"
 

@@ -127,6 +127,14 @@ def test_names_chosen_by_a_user_stay_text(broken: Path) -> None:
     assert r"\<img src\=x\>\|\[a\](javascript\:b)\`\*\_ \# c" in row
 
 
+def test_the_job_page_has_the_warnings_from_before_the_run(tmp_path: Path) -> None:
+    run = build(tmp_path, ["vault-leader-kill"], 1)
+    facts = json.loads((run / "run.json").read_text())
+    (run / "run.json").write_text(json.dumps(facts | {"warnings": [HOSTILE]}))
+    publish(run)
+    assert f"Before the run: {plain(HOSTILE)}" in (run / "summary.md").read_text().splitlines()
+
+
 def test_a_fault_has_the_title_of_its_experiment() -> None:
     assert title("node-kill") == "The node of the PostgreSQL primary is lost"
     assert title("no such experiment") == "no such experiment"
