@@ -5,6 +5,7 @@ import socket
 import subprocess
 
 import pytest
+import redis
 
 from chaosblink.injection import driver
 from chaosblink.platforms.hosts import process, shell
@@ -15,7 +16,7 @@ from tests.support.hosts.over_ssh import file as file
 from tests.support.hosts.over_ssh import hit
 from tests.support.hosts.over_ssh import machines as machines
 from tests.support.hosts.over_ssh import pytestmark as pytestmark
-from tests.support.servers.redis_servers import PASSWORD
+from tests.support.servers.redis_servers import PASSWORD, until_steady
 from tests.support.user_commands import chaosblink, in_use, inject, injected, one_round, timer_of, written
 
 
@@ -96,6 +97,20 @@ def test_a_round_breaks_the_master_and_reports(machines, file, tmp_path, fault):
     assert user_commands.is_proven(verdicts), done.stdout
     assert not user_commands.holds(folder, PASSWORD) + user_commands.holds(tmp_path, PASSWORD)
     assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)
+
+
+@pytest.mark.long
+def test_a_switchover_runs_the_files_command_and_sees_what_it_loses(machines, tmp_path):
+    """After a forced failover, the old master takes writes until a Sentinel tells it to follow."""
+    until_steady(machines.sentinels)
+    host, port = machines.sentinels[0]
+    entry = machines.content["redis"] | {"hand_over": f"redis-cli -h {host} -p {port} sentinel failover mymaster"}
+    with redis.Redis(host, port) as sentinel:
+        before = sentinel.sentinel_master("mymaster")["ip"]
+        done, _, verdicts = one_round(written(tmp_path, machines.content | {"redis": entry}), "redis-switchover")
+        assert sentinel.sentinel_master("mymaster")["ip"] != before
+    assert {verdicts[each] for each in ("fault-bites", "one-failover", "fault-is-gone")} == {"pass"}, done.stdout
+    assert verdicts["nothing-acknowledged-is-lost"] == "fail"
 
 
 @pytest.mark.long
