@@ -4,7 +4,7 @@
 set -eu
 engine=${ENGINE:-docker}
 members() { "$engine" exec "patroni-$server" patronictl -c /etc/patroni.yaml list -f tsv; }
-until_all_run() { until [ "$(members | grep -cE 'running|streaming')" = 3 ]; do sleep 2; done; }
+until_all_run() { until ENGINE=$engine "$(dirname "$0")/is-redundant.sh"; do sleep 2; done; }
 
 for server in db3 db2 db1; do
   grace=30

@@ -54,7 +54,7 @@ compose up --detach
 
 echo "waiting until both standbys stream"
 tries=90
-until [ "$("$ENGINE" exec patroni-db1 patronictl -c /etc/patroni.yaml list -f tsv 2>/dev/null | grep -cE 'running|streaming')" = 3 ]; do
+until ENGINE=$ENGINE "$here/is-redundant.sh"; do
   tries=$((tries - 1))
   [ "$tries" -gt 0 ] || { echo "the servers did not start:" && compose logs --tail 20 && exit 2; }
   sleep 3
