@@ -19,7 +19,7 @@ from chaosblink.waiting import until
 from tests.support.hosts import over_ssh
 from tests.support.servers import emulated_machine
 from tests.support.servers.emulated_machine import EMULATED, MISSING, WithEmulated
-from tests.support.servers.redis_servers import SSH_PORT
+from tests.support.servers.redis_servers import NAMES, SSH_PORT, until_steady
 from tests.support.user_commands import in_use, inject, injected, one_round, written
 
 pytestmark = [pytest.mark.long, over_ssh.pytestmark, pytest.mark.skipif(bool(MISSING), reason=f"needs {MISSING}")]
@@ -88,8 +88,11 @@ def test_the_timer_ends_it_after_the_connection_is_lost(machines, file, usual_st
         assert delays(machines.addresses[EMULATED]) == 0
 
 
-def test_a_round_proves_it_and_sees_no_failover(file):
-    done, _, verdicts = one_round(file, "redis-master-delay", "--var", "ms=50")
+def test_a_round_proves_it_and_sees_no_failover(machines, tmp_path):
+    """Any server may be the master, so a run needs netem on all of them."""
+    with tempfile.TemporaryDirectory() as folder, WithEmulated(Path(folder), machines.unpacked, NAMES).running() as own:
+        until_steady(own.sentinels)
+        done, _, verdicts = one_round(written(tmp_path, own.content), "redis-master-delay", "--var", "ms=50")
     assert "A delay adds a netem qdisc" in done.stdout
     assert {verdicts[each] for each in ("fault-bites", "fault-is-gone", "leader-does-not-flap")} == {"pass"}, (
         done.stdout

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from chaosblink.waiting import until
-from tests.support.servers.redis_servers import Machines
+from tests.support.servers.redis_servers import NAMES, Machines
 from tests.support.user_commands import call
 
 QEMU, EMULATED = "qemu-system-x86_64", "r1"
@@ -14,7 +14,7 @@ MISSING = [name for name in (QEMU, "busybox", "apt-get", "tc", "podman") if not 
 MISSING += [] if platform.machine() == "x86_64" else ["x86-64"]
 MODULES = (
     "net/sched/sch_* net/netfilter/* */nf_defrag_* */nft_fib_* */nf_socket_* net/9p/* *failover.* drivers/virtio/* "
-    "*/ip_tables.* */virtio_net.* */macvlan.* fs/9p/* fs/netfs/* fs/fscache/* *crc32c[._]*"
+    "*/ip*_tables.* */virtio_net.* */macvlan.* fs/9p/* fs/netfs/* fs/fscache/* *crc32c[._]*"
 )
 INIT = """#!/busybox sh
 /busybox mount -t proc none /proc
@@ -24,7 +24,9 @@ ln -s busybox /modprobe; echo /modprobe >/proc/sys/kernel/modprobe
 for each in virtio_pci virtio_net 9pnet_virtio 9p crc32c_generic; do modprobe $each; done
 mount -t 9p -o ro,cache=loose,msize=512000 usr /usr; mount -t 9p folder {folder}
 ln -s usr/bin usr/sbin usr/lib64 /; ln -s /usr/lib/x86_64-linux-gnu /lib; ln -s /usr/bin/mawk /etc/alternatives/awk
-for each in iptables iptables-restore ip6tables; do ln -s /usr/sbin/xtables-nft-multi /etc/alternatives/$each; done
+for each in iptables iptables-restore ip6tables ip6tables-restore; do
+  ln -s /usr/sbin/xtables-nft-multi /etc/alternatives/$each
+done
 printf '%s\\n' root:*:0:0::/:/bin/sh tester:*:0:0::/:/bin/sh sshd:*:1:1::/:/bin/false >/etc/passwd
 printf '%s\\n' 'tcp 6' 'udp 17' >/etc/protocols; touch /etc/hosts /etc/resolv.conf
 cd /etc/containers
@@ -56,11 +58,11 @@ def kernel(folder):
 
 
 class WithEmulated(Machines):
-    """The usual three machines, of which the first is emulated."""
+    """The usual three machines, of which those named are emulated. `run` enters the first."""
 
-    def __init__(self, folder, unpacked):
+    def __init__(self, folder, unpacked, emulated=(EMULATED,)):
         super().__init__(folder)
-        self.unpacked = unpacked
+        self.unpacked, self.emulated = unpacked, emulated
         login = ["-F", folder / "ssh_config", "-oControlMaster=auto", "-oControlPersist=600", "-S", folder / "login"]
         self.ssh = ["ssh", *login, EMULATED]
         for file in folder.glob("*/sentinel.conf"):  # an emulated server may stall for seconds
@@ -70,15 +72,16 @@ class WithEmulated(Machines):
         return call(*self.ssh, "sh", "-e", input=commands)
 
     def _boot(self, name, stack):
-        if name != EMULATED:
+        if name not in self.emulated:
             super()._boot(name, stack)
             return
-        tap, console = f"{self.bridge}-{name}", self.folder / "console"
+        tap, console = f"{self.bridge}-{name}", self.folder / name / "console"
         call("ip", "tuntap", "add", tap, "mode", "tap")
         stack.callback(call, "ip", "link", "delete", tap)
         call("ip", "link", "set", tap, "up", "master", self.bridge)
         options = f"""-accel tcg -m 768 -nodefaults -display none -no-reboot -serial file:{console}
-            -nic tap,ifname={tap},script=no,downscript=no,model=virtio-net-pci -initrd {self._first_files(name)}
+            -nic tap,ifname={tap},script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0{NAMES.index(name)}
+            -initrd {self._first_files(name)}
             -virtfs local,path=/usr,mount_tag=usr,security_model=none,readonly=on
             -virtfs local,path={self.folder},mount_tag=folder,security_model=none"""
         booted = ["-kernel", *self.unpacked.glob("boot/*"), "-append", "console=ttyS0 quiet panic=-1 mitigations=off"]
@@ -90,9 +93,9 @@ class WithEmulated(Machines):
         assert machine.poll() is None, console.read_text()
 
     def _first_files(self, name):
-        root = shutil.copytree(self.unpacked / "root", self.folder / "root")
+        root = shutil.copytree(self.unpacked / "root", self.folder / name / "root")
         shutil.copy(shutil.which("busybox"), root)
         (root / "init").write_text(INIT.format(folder=self.folder, name=name, address=self.addresses[name]))
         (root / "init").chmod(0o755)
         call("sh", "-ec", "find . | busybox cpio -o -H newc >../initrd", cwd=root)
-        return self.folder / "initrd"
+        return root.with_name("initrd")
