@@ -1,19 +1,37 @@
-"""Protects a clean-up from the signals that end a command."""
+"""Protects a clean-up, or the start of a program, from the signals that end a command."""
 
 from __future__ import annotations
 
 import signal
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+_ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 @contextmanager
 def undisturbed() -> Iterator[None]:
     """Ignore a second Ctrl-C, SIGTERM or closed terminal during a clean-up."""
-    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in _ENDING}
     try:
         yield
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
+
+
+@contextmanager
+def postponed() -> Iterator[None]:
+    """Deliver these signals only after the block. An interrupt inside `Popen` would lose the new program's pid."""
+    came: list[int] = []
+    is_main = threading.current_thread() is threading.main_thread()  # no other thread is interrupted
+    handled = [number for number in _ENDING if is_main and callable(signal.getsignal(number))]
+    before = {number: signal.signal(number, lambda caught, _: came.append(caught)) for number in handled}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+        if came:
+            signal.raise_signal(came[0])

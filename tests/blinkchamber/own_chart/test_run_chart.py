@@ -7,6 +7,7 @@ import os
 import runpy
 import shutil
 import signal
+import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -26,6 +27,7 @@ from chaosblink.judgement.rule_results import FAIL, PASS, RuleResult
 from chaosblink.locations import PLATFORM
 from chaosblink.report._readiness import Readiness
 from chaosblink.runs import from_job, run_folder
+from chaosblink.waiting import until
 from tests.support import synthetic_run
 from tests.support.kubernetes.fake_api import FakeApi
 from tests.support.kubernetes.starting_pods import running, waiting
@@ -233,12 +235,20 @@ def test_bitnamis_charts_get_a_new_installation_for_each_experiment(world):
     assert len(reported["bitnami-owner-redis"]) == 2
 
 
-def test_an_interrupted_script_leaves_no_process(tmp_path):
-    script = f"tail -f /dev/null & echo $! >{tmp_path}/pid; kill -USR1 {os.getpid()}; wait"
-    before = signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
+@pytest.mark.parametrize("while_it_starts", [False, True])
+def test_an_interrupted_script_leaves_no_process(tmp_path, monkeypatch, while_it_starts):
+    class Late(subprocess.Popen):
+        def __init__(self, *words, **options):
+            super().__init__(*words, **options)
+            until((tmp_path / "sent").exists, 30, "the signal is sent")
+
+    if while_it_starts:
+        monkeypatch.setattr(subprocess, "Popen", Late)
+    script = f"tail -f /dev/null & echo $! >{tmp_path}/pid; kill -HUP {os.getpid()}; : >{tmp_path}/sent; wait"
+    before = signal.signal(signal.SIGHUP, lambda *_: sys.exit())
     try:
         with pytest.raises(SystemExit):
             run_to_end(["sh", "-c", script], os.environ)
     finally:
-        signal.signal(signal.SIGUSR1, before)
+        signal.signal(signal.SIGHUP, before)
     assert not psutil.pid_exists(int((tmp_path / "pid").read_text()))

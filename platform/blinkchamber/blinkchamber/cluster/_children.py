@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import psutil
 
-from chaosblink.interrupts import undisturbed
+from chaosblink.interrupts import postponed, undisturbed
 
 ENDS_WITHIN_S = 10
 
@@ -18,13 +18,16 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
 
     After an interrupt, end its descendants too: a `kind create` that went on would race with the cluster's removal.
     """
-    child = subprocess.Popen(command, env=variables)
+    child = None
     try:
+        with postponed():
+            child = subprocess.Popen(command, env=variables)
         return child.wait()
     except BaseException:
-        with undisturbed():
-            _end_with_descendants(child.pid)
-            child.wait()
+        if child:
+            with undisturbed():
+                _end_with_descendants(child.pid)
+                child.wait()
         raise
 
 
