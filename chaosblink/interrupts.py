@@ -22,16 +22,19 @@ def undisturbed() -> Iterator[None]:
 
 
 @contextmanager
-def postponed() -> Iterator[None]:
-    """Deliver these signals only after the block. An interrupt inside `Popen` would lose the new program's pid."""
+def postponed() -> Iterator[list[int]]:
+    """Note the signals that end a command in the list that is yielded, and deliver them only after the block.
+
+    An interrupt inside `Popen` would lose the new program's pid.
+    """
     came: list[int] = []
     is_main = threading.current_thread() is threading.main_thread()  # no other thread is interrupted
     handled = [number for number in _ENDING if is_main and callable(signal.getsignal(number))]
     before = {number: signal.signal(number, lambda caught, _: came.append(caught)) for number in handled}
     try:
-        yield
+        yield came
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-        if came:
-            signal.raise_signal(came[0])
+        for caught in came:
+            signal.raise_signal(caught)

@@ -8,14 +8,14 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber.local.target import state_of
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
+from chaosblink.interrupts import postponed, undisturbed
 from chaosblink.judgement.recorded_run import RUN
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.report.outcome import NOT_POSSIBLE
@@ -88,7 +88,7 @@ def _check_code(tested: nights.Tested) -> None:
 def call(command: Sequence[str], log: Path, within_s: float) -> int:
     """Run a command and return its exit code. It gets Ctrl-C if it takes too long, or if the night ends or dies."""
     with (
-        _noted_signals() as noted,
+        postponed() as noted,
         log.open("a") as output,
         subprocess.Popen(
             ["setpriv", "--pdeathsig=INT", *command],
@@ -110,24 +110,6 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
             _stop(process)
         print(f"\nit was stopped after {within_s / 60:.0f} minutes", file=output)
         return TIMED_OUT
-
-
-@contextmanager
-def _noted_signals() -> Iterator[list[int]]:
-    """Note the signals that end a night, and raise KeyboardInterrupt for them only after the block.
-
-    Raised inside `Popen`, it would leave a command running that nothing can stop.
-    """
-    noted: list[int] = []
-    caught = [each for each in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP) if callable(signal.getsignal(each))]
-    before = {each: signal.signal(each, lambda number, _: noted.append(number)) for each in caught}
-    try:
-        yield noted
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
-        if noted:
-            signal.raise_signal(noted[0])
 
 
 def _stop(process: subprocess.Popen[bytes]) -> None:

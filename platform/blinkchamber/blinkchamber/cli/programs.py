@@ -6,6 +6,8 @@ import contextlib
 import signal
 import subprocess
 
+from chaosblink.interrupts import postponed
+
 ENDS_WITHIN_S = 15
 
 
@@ -16,20 +18,15 @@ def exit_code_of(command: list[str], variables: dict[str, str]) -> int:
     end, or the terminal closes, the program is told to end first.
     """
     signal.signal(signal.SIGINT, lambda *_: None)  # the program would inherit SIG_IGN
-    # An interrupt inside Popen would orphan the program, so signals wait until its pid is known.
-    pending: list[int] = []
-    handled = [number for number in (signal.SIGTERM, signal.SIGHUP) if callable(signal.getsignal(number))]
-    handlers = {number: signal.signal(number, lambda caught, _: pending.append(caught)) for number in handled}
-    program = subprocess.Popen(command, env=variables)
+    program = None
     try:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
-        if pending:
-            signal.raise_signal(pending[0])
+        with postponed():
+            program = subprocess.Popen(command, env=variables)
         code = program.wait()
     except KeyboardInterrupt:
-        program.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            program.wait(ENDS_WITHIN_S)
+        if program:
+            program.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                program.wait(ENDS_WITHIN_S)
         raise
     return code if code >= 0 else 128 - code
