@@ -1,5 +1,6 @@
 """What happens inside the user's pods: `after_start`, and passwords in files that Vault's agent injects."""
 
+import subprocess
 import time
 from types import SimpleNamespace
 
@@ -26,6 +27,7 @@ ZITADEL = {"app.kubernetes.io/name": "zitadel", "app.kubernetes.io/component": "
 
 @pytest.fixture
 def pods():
+    subprocess.run(["true"], check=True)  # `make check` skips the test here; it cannot do so from another thread
     with local_pods.serving() as made:
         for name in ("a", "b"):
             made.pod(name, "127.0.0.1", {"app": ""}, box("redis", 6379))
