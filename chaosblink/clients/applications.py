@@ -35,7 +35,7 @@ LONGEST_PAUSE_S = 1.0
 def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
     """Return the applications that the platform's stores and accounts allow, by their paths."""
     every = [stores.of(spec, name) for name in stores.written_to(spec)]
-    paths = [PathSpec(f"{store.name}/{client}", 0, 0) for store in every for client in store.stock_clients]
+    paths = [PathSpec(f"{store.name}/{kind}", 0, 0) for store in every for kind in store.stock_clients]
     return {_marked(spec, path.path): partial(client, path.path) for path in allowed(spec, paths)}
 
 
