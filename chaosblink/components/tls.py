@@ -35,6 +35,15 @@ def system_certificates() -> str:
     )
 
 
+def lenient(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Make a context verify certificates as curl, libpq and Go do, on every Python, and return it.
+
+    Since 3.13, Python's default also rejects a CA without a key usage, which `openssl req -x509` leaves out.
+    """
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
 def _certified(certificate: Any, names: Iterable[str]) -> str:
     """Return the first of these names or addresses for which a verified certificate was issued; empty if for none."""
     from urllib3.util.ssl_match_hostname import match_hostname  # slow to import, and few clients need it

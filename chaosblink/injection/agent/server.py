@@ -89,7 +89,8 @@ GUARD_EVERY_S = 0.5
 
 def trust(directory: Path) -> ssl.SSLContext:
     """Return the server's TLS context: `tls.crt`, `tls.key`; clients need a certificate signed by `ca.crt`."""
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(directory / "ca.crt"))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_verify_locations(directory / "ca.crt")
     context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
     context.verify_mode = ssl.CERT_REQUIRED
     context.minimum_version = ssl.TLSVersion.TLSv1_3

@@ -5,12 +5,10 @@ from __future__ import annotations
 import datetime
 import hashlib
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from chaosblink.certificates import builder, private_pem
+from chaosblink.certificates import authority, issue_files
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
 from chaosblink.platforms.kubernetes.api import Json
@@ -24,33 +22,11 @@ Files = dict[str, bytes]
 def issue() -> tuple[Files, Files]:
     """Return `ca.crt`, `tls.crt`, `tls.key` of the agents and of the runs; the CA's key is not kept."""
     key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "BlinkChaos agents")])
-    ca = (
-        builder(name, name, key, LIFETIME)
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-        .sign(key, hashes.SHA256())
+    ca = authority("BlinkChaos agents", key, LIFETIME)
+    return (
+        issue_files(ca, key, LIFETIME, [SERVER_NAME], purpose=ExtendedKeyUsageOID.SERVER_AUTH),
+        issue_files(ca, key, LIFETIME, ["chaosblink-run"], purpose=ExtendedKeyUsageOID.CLIENT_AUTH),
     )
-    agents = _leaf(ca, key, SERVER_NAME, ExtendedKeyUsageOID.SERVER_AUTH)
-    return agents, _leaf(ca, key, "chaosblink-run", ExtendedKeyUsageOID.CLIENT_AUTH)
-
-
-def _leaf(ca: x509.Certificate, signer: ec.EllipticCurvePrivateKey, name: str, usage: x509.ObjectIdentifier) -> Files:
-    key = ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    certificate = (
-        builder(subject, ca.subject, key, LIFETIME)
-        .add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
-        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.ExtendedKeyUsage([usage]), critical=True)
-        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False)
-        .sign(signer, hashes.SHA256())
-    )
-    return {
-        "ca.crt": ca.public_bytes(serialization.Encoding.PEM),
-        "tls.crt": certificate.public_bytes(serialization.Encoding.PEM),
-        "tls.key": private_pem(key),
-    }
 
 
 def as_secrets() -> tuple[list[Json], str]:

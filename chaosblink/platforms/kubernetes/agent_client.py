@@ -14,6 +14,7 @@ from typing import Any
 
 import httpx
 
+from chaosblink.components.tls import lenient
 from chaosblink.instances import PlatformError, authority
 
 SERVER_NAME = "chaosblink-agent"
@@ -117,6 +118,6 @@ def keep_contact(agent: Agent) -> None:
 @lru_cache
 def _trust(directory: str) -> ssl.SSLContext:
     place = Path(directory)
-    context = ssl.create_default_context(cafile=str(place / "ca.crt"))
+    context = lenient(ssl.create_default_context(cafile=str(place / "ca.crt")))  # the CA of 0.7.0 has no key usage
     context.load_cert_chain(place / "tls.crt", place / "tls.key")
     return context
