@@ -15,6 +15,7 @@ from ending import finished_first
 from identity_user import IdentityUser, secret, setting
 from locust import task
 
+from chaosblink.components.tls import lenient
 from chaosblink.products.identity import openid
 from chaosblink.products.identity.login import Answer, Login, LoginFailed, Request
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
@@ -71,7 +72,7 @@ def _accounts() -> Iterator[dict[str, str]]:
 @cache
 def _trust() -> Any:
     """Load the system's CAs only once, because that would delay each arrival."""
-    return gevent.ssl.create_default_context()
+    return lenient(gevent.ssl.create_default_context())
 
 
 def _ended(answer: Answer) -> bool:

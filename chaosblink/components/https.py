@@ -12,9 +12,10 @@ from typing import Any, Protocol
 
 import httpx
 from requests.adapters import HTTPAdapter
+from urllib3.util import create_urllib3_context
 
 from chaosblink.components.server import PATIENCE_S
-from chaosblink.components.tls import trust
+from chaosblink.components.tls import lenient, trust
 from chaosblink.instances import authority
 
 
@@ -64,4 +65,5 @@ class Named(HTTPAdapter):
 
     def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
         """Make every connection request and verify this name."""
-        super().init_poolmanager(*arguments, **options, server_hostname=self._host, assert_hostname=self._host)
+        names = {"server_hostname": self._host, "assert_hostname": self._host}
+        super().init_poolmanager(*arguments, **options, **names, ssl_context=lenient(create_urllib3_context()))

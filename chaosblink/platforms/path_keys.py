@@ -12,6 +12,7 @@ from urllib.parse import quote_plus
 
 from chaosblink import scalars
 from chaosblink.components.entry import CA, with_system_ca
+from chaosblink.components.tls import lenient
 from chaosblink.environment import CALLERS
 from chaosblink.history import READ_BACK
 from chaosblink.instances import PlatformError, Service
@@ -237,7 +238,7 @@ def service_of(
 
 def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
     """Return a context that trusts this CA besides the machine's, since a login may be at a public provider."""
-    context = ssl.create_default_context()
+    context = lenient(ssl.create_default_context())
     if ca_file:
         context.load_verify_locations(ca_file)
     if certificate_file:

@@ -4,23 +4,10 @@ import contextlib
 import ssl
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
 
-from chaosblink.certificates import builder
 from chaosblink.injection.agent import server
 from chaosblink.platforms.kubernetes import agent_certificates, agent_client
-
-
-def authority_of_0_7_0(name, key, lifetime):
-    """Return a CA without a key usage."""
-    subject = x509.Name.from_rfc4514_string(f"CN={name}")
-    return (
-        builder(subject, subject, key, lifetime)
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-        .sign(key, hashes.SHA256())
-    )
+from tests.support.servers.loopback import authority_without_key_usage
 
 
 def contexts(folder):
@@ -53,7 +40,7 @@ def test_new_certificates_pass_strict_verification(tmp_path):
 
 
 def test_certificates_that_0_7_0_left_in_a_cluster_still_work(tmp_path, monkeypatch):
-    monkeypatch.setattr(agent_certificates, "authority", authority_of_0_7_0)
+    monkeypatch.setattr(agent_certificates, "authority", authority_without_key_usage)
     assert shake_hands(*contexts(tmp_path)) == ["chaosblink-run", agent_client.SERVER_NAME]
 
 

@@ -186,11 +186,14 @@ def _new_context(
     _files_written_at: tuple[int, ...],
     ssl_ca_certs: str,
     ssl_check_hostname: bool,
+    ssl_exclude_verify_flags: tuple[ssl.VerifyFlags, ...],
     ssl_certfile: str = "",
     ssl_cert_reqs: str = "required",
 ) -> ssl.SSLContext:
     """Return the context that redis-py makes of these arguments. It sends and verifies any `name` at every address."""
     context = ssl.create_default_context()
+    for flag in ssl_exclude_verify_flags:
+        context.verify_flags &= ~flag
     if name:
         wrap = context.wrap_bio
         context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[method-assign]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -372,4 +373,5 @@ def for_redis() -> dict[str, Any]:
     own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
     if UNVERIFIED in os.environ:
         own, by_name = own | {"ssl_cert_reqs": "none"}, False
-    return {"ssl": True, "ssl_ca_certs": ca_file, "ssl_check_hostname": by_name, **own} if ca_file else {}
+    checks = {"ssl_check_hostname": by_name, "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,)}  # see `tls.lenient`
+    return {"ssl": True, "ssl_ca_certs": ca_file, **checks, **own} if ca_file else {}

@@ -20,6 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from chaosblink.certificates import builder
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -217,3 +218,14 @@ def instances(redis_server: Server, sentinel: Server, postgresql: Server) -> lis
         Instance("sentinel-0", "sentinel", 0, HERE, sentinel.port, ""),
         Instance("postgresql-0", "postgresql", 0, HERE, postgresql.port, ""),
     ]
+
+
+def authority_without_key_usage(name, key, lifetime):
+    """Return a CA that strict verification rejects; it takes the arguments of `certificates.authority`."""
+    subject = x509.Name.from_rfc4514_string(f"CN={name}")
+    return (
+        builder(subject, subject, key, lifetime)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .sign(key, hashes.SHA256())
+    )

@@ -16,6 +16,7 @@ import pexpect
 
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
+from chaosblink.components.tls import lenient
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
@@ -39,7 +40,7 @@ def asking(target: Target, token: str = "") -> Iterator[httpx.Client]:
     It never raises for a status: forbidden requests return 403.
     """
     api = of(target).api
-    trust = ssl.create_default_context(cafile=api.configuration.ssl_ca_cert)
+    trust = lenient(ssl.create_default_context(cafile=api.configuration.ssl_ca_cert))
     if api.configuration.cert_file and not token:  # how users authenticate from outside the cluster
         trust.load_cert_chain(api.configuration.cert_file, api.configuration.key_file)
     with httpx.Client(
