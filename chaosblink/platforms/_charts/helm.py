@@ -211,9 +211,9 @@ class Renderer:
         """Return the arguments with which `helm install` gets the rendered chart."""
         return [*self._options, *self._files, *self._settings(), self.chart.release, str(self.path)]
 
-    def definitions(self) -> str:
-        """Return the manifests in the folders `crds`, which a render leaves out."""
-        return self._run("show", "crds", self.path).stdout
+    def with_definitions(self) -> str:
+        """Return the manifests with those in the folders `crds`. Helm 3's `show crds` does not separate its files."""
+        return self._template("--include-crds", *self._settings()).stdout
 
     def _settings(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]

@@ -186,6 +186,15 @@ def test_bad_input_is_refused_before_anything_is_created(world, words, said):
     assert said in " ".join(done.output.split())
 
 
+def test_a_chart_may_define_its_kinds_in_several_files(world):
+    (folder := world.folder / "shop/crds").mkdir()
+    for group in ("example.org", "monitoring.coreos.com"):
+        definition = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+        (folder / f"{group}.yaml").write_text(yaml.safe_dump(definition | {"spec": {"group": group}}))
+    done = world.ask("--set=monitored=true")
+    assert done.exit_code == 0, done.output
+
+
 def test_what_a_command_may_supply_is_not_refused(world):
     done = world.ask("--set=settings=db-cm,monitored=true", "--before-install=exit 7")
     assert "--before-install ended with exit code 7" in done.output

@@ -73,7 +73,8 @@ def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterat
         _refuse_obstacles(read, request)
         assert release
         if not request.before_install:
-            refuse(_unknown_kinds(release, [*beside, *objects.parse(renderer.definitions(), "the chart's crds")]))
+            whole = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
+            refuse(_unknown_kinds(release, [*beside, *whole]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
         findings = {
