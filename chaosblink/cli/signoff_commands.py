@@ -293,7 +293,7 @@ def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[
     from chaosblink.platforms._charts.helm import Chart
 
     if not scope.chart:
-        return ["OTHER CHART: the signature names none; `run --chart` records it"]
+        return ["OTHER CHART: the signature names none, because its run installed no chart"]
     names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
     chart = Chart(source, files, release=names["release"], namespace=names["namespace"])
     return identity.differences(identity.identify(chart), scope.chart, scope.images)

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 import click
 import msgspec
 
-from chaosblink import __version__
+from chaosblink import __version__, plugins
 from chaosblink.judgement._forecast import WORKS, Forecast, forecasts
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult, to_json
 from chaosblink.report.junit import _plain
@@ -51,7 +51,9 @@ class Readiness:
     @property
     def test_run(self) -> str:
         """The command that runs experiments on a test installation. It never names these servers."""
-        return f"chaosblink run {self.options if self.options.startswith('--chart') else '--platform TEST-FILE'}"
+        # `run --chart` comes with the plug-in that creates kind clusters.
+        installs_it = self.options.startswith("--chart") and "kind" in plugins.installed("places")
+        return f"chaosblink run {self.options if installs_it else '--platform TEST-FILE'}"
 
     @property
     def status(self) -> str:

@@ -17,6 +17,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink import plugins
 from chaosblink.instances import PlatformError
 from chaosblink.platforms._charts import helm, objects
 from chaosblink.platforms._charts.reading import every_rule, read_chart
@@ -67,6 +68,14 @@ def test_the_proof_of_a_chart_is_a_run_of_the_same_chart(ask) -> None:
     answer = ask("--chart", SHOP, *SOUND, "--release", "shop", "--namespace", "web")
     command = answer.stored["answer"].split("`")[1]
     assert command.startswith(f"chaosblink run --chart {SHOP} --set AS-BEFORE --release shop --namespace web ")
+
+
+@needs_helm
+def test_the_engine_alone_recommends_only_an_option_that_it_has(ask, monkeypatch) -> None:
+    installed = plugins.installed
+    monkeypatch.setattr(plugins, "installed", lambda group: {} if group == "places" else installed(group))
+    command = ask("--chart", SHOP, *SOUND).stored["answer"].split("`")[1]
+    assert command.startswith("chaosblink run --platform TEST-FILE ")
 
 
 @needs_helm
