@@ -195,6 +195,33 @@ def test_a_chart_may_define_its_kinds_in_several_files(world):
     assert done.exit_code == 0, done.output
 
 
+@pytest.mark.parametrize(
+    ("tag", "corrections", "is_refused"),
+    [
+        ("v2.71.19", "{}", True),
+        ("v3.4.7-debug", "{}", True),
+        (f"v4.5.0@sha256:{'ab' * 32}", "{}", True),
+        ("v4.6.0", "{}", False),
+        ("v4.13.1", "{}", False),
+        ("1.0.3", "{}", False),
+        ("v3.4.7", "identity: {secret: own}", False),
+        ("v3.4.7", "identity: null", False),
+    ],
+)
+def test_a_zitadel_that_cannot_be_set_up_is_refused_before_the_cluster_exists(world, tag, corrections, is_refused):
+    box = {"name": "zitadel", "image": f"ghcr.io/zitadel/zitadel:{tag}", "args": ["start"]}
+    box |= {"env": [{"name": "ZITADEL_DATABASE_POSTGRES_HOST", "value": "db.example.org"}]}
+    pods = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "zitadel"}}
+    (world.folder / "shop/templates/zitadel.yaml").write_text(
+        yaml.safe_dump(pods | {"spec": {"template": {"spec": {"containers": [box]}}}})
+    )
+    (file := world.folder / "corrections.yaml").write_text(corrections)
+    world.fails_at["create"] = PlatformError("far enough")
+    done = world.ask("--platform", file)
+    assert ("needs 4.6 or later" in done.output, "create" not in world.steps) == (is_refused, is_refused), done.output
+    assert done.exit_code == 2
+
+
 def test_what_a_command_may_supply_is_not_refused(world):
     done = world.ask("--set=settings=db-cm,monitored=true", "--before-install=exit 7")
     assert "--before-install ended with exit code 7" in done.output

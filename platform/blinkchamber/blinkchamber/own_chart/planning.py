@@ -10,20 +10,26 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.own_chart._zitadel import ACCOUNT
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.rule_results import FAIL
 from chaosblink.locations import RUNS
 from chaosblink.platforms._charts import objects, reading
 from chaosblink.platforms._charts.helm import Chart, Renderer
 from chaosblink.platforms._charts.objects import Object, text
+from chaosblink.platforms._charts.release import SECRET, Release
 from chaosblink.platforms._charts.rules import Subject
 from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.report._chart_reading import ChartReading
 
 Progress = Callable[[str], None]
 DEFINITION = "CustomResourceDefinition"
 _A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
 """The rules that miss an object or a server, which one of the user's commands may add."""
+_OLDEST_ZITADEL = (4, 6)
+"""The first release with the API `project.v2`, through which we create the test users' application."""
+_ZITADEL_RELEASE = re.compile(r"(?:^|/)zitadel:v?(([2-4])\.(\d+)\.\d+)")
 
 
 @dataclass(frozen=True)
@@ -86,6 +92,26 @@ def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterat
         if read.expected and not (manifests or request.has_command):
             progress(f"expected from outside the chart: {'; '.join(read.expected)}")
         yield Plan(request, renderer, release, manifests, findings)
+
+
+def check_zitadel(plan: Plan, corrections: Json) -> None:
+    """Refuse a ZITADEL that is too old for our set-up, unless the user supplies its account or leaves it out.
+
+    Only a tag of ZITADEL's releases counts: any other may be that of the user's own build.
+    """
+    entry = corrections.get("identity", {})
+    if entry is None or entry.get("secret", ACCOUNT) != ACCOUNT:
+        return
+    releases = plan.release, Release([one for found in plan.manifests.values() for one in found])
+    if any(secret.name == ACCOUNT for one in releases for secret in one.every(SECRET)):
+        return
+    for box in (box for one in releases for box in one.of_kind("identity") if box.workload.replicas):
+        tag = _ZITADEL_RELEASE.search(text(box.spec, "image"))
+        if tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
+            raise PlatformError(
+                f"{box} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
+                "or in a file for --platform name your own account in `identity.secret`, or write `identity: null`"
+            )
 
 
 def _check_places(chart: Chart) -> None:

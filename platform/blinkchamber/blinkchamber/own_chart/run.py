@@ -14,7 +14,7 @@ import click
 from blinkchamber.own_chart import cluster, faults, findings, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
-from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
+from blinkchamber.own_chart.planning import Plan, Progress, Request, check_zitadel, planned
 from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
 from chaosblink import subject
 from chaosblink.components.conformance import RULES_OFF
@@ -47,6 +47,7 @@ def run(
     off = reading.rules_off(request.corrections) if request.corrections and corrections.get(RULES_OFF) else {}
     cluster.fetch_helm()
     with planned(request, off, progress) as plan:
+        check_zitadel(plan, corrections)
         faults.check_choice(options, plan, corrections)
         images, count = Images.of(plan), nodes.needed(plan.release, nodes.machine())
         chart = identity.identify(plan.renderer.pinned())
