@@ -23,9 +23,9 @@ def running(name):
     return pod(name, {"running": {}}, phase="Running", conditions=conditions, ready=True, imageID=image)
 
 
-def crashing(name, restarts=3, reason="Error"):
+def crashing(name, restarts=3, reason="Error", owner="StatefulSet"):
     state, last = {"waiting": {"reason": "CrashLoopBackOff"}}, {"terminated": {"exitCode": 1, "reason": reason}}
-    return pod(name, state, phase="Running", restartCount=restarts, lastState=last)
+    return pod(name, state, phase="Running", owner=owner, restartCount=restarts, lastState=last)
 
 
 def job(name, condition=""):

@@ -12,7 +12,7 @@ from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.listing import ready
 
 _NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
-_NEVER_PULLED = re.compile("(?i)not found|denied|unauthorized|no such host|lookup |ErrImageNeverPull|InvalidImageName")
+_NEVER_PULLED = re.compile("(?i)not found|denied|unauthorized|no such host|ErrImageNeverPull|InvalidImageName")
 _LOOP = 2
 """The number of restarts from which a container that is not ready counts as crashing."""
 
@@ -30,6 +30,7 @@ class Why(Enum):
     NO_NODE = auto()
     LACKS = auto()
     CRASHES = auto()
+    JOB_RETRIES = auto()
 
     @property
     def is_trouble(self) -> bool:
@@ -45,6 +46,9 @@ class Awaited:
     detail: str = ""
     container: tuple[str, str, str] | None = None
     """The namespace, pod and container whose log says more."""
+    started: int = 0
+    failed: int = 0
+    """How many attempts of a crashing container have started, and how many have failed."""
 
     def __str__(self) -> str:
         return f"{self.name}: {' '.join(self.detail.split())[:400]}" if self.detail else self.name
@@ -138,7 +142,8 @@ class Snapshot:
                 log = troubles[0].container if troubles else None
                 yield Awaited(name, Why.FAILED, f"it has failed: {text(failed, 'message')}", log)
             elif troubles:
-                yield Awaited(name, troubles[0].why, troubles[0].detail, troubles[0].container)
+                why = Why.JOB_RETRIES if troubles[0].why is Why.CRASHES else troubles[0].why
+                yield Awaited(name, why, troubles[0].detail, troubles[0].container)
             elif not own and (refused := self._warning("FailedCreate", job)):
                 yield Awaited(name, Why.REFUSED, f"it gets no pod: {refused}")
             else:
@@ -164,7 +169,9 @@ def _of_container(pod: Json, box: Json) -> Awaited | None:
     cause = "is out of memory" if ended.get("reason") == "OOMKilled" else f"ends with exit code {ended['exitCode']}"
     said = text(ended, "message") if ended.get("reason") == "StartError" else ""
     why = Why.FAILED if is_final and not _owner(pod) else Why.CRASHES
-    return Awaited(name, why, f"{box['name']} {cause}{said and f': {said}'}", _place(pod, box))
+    started = box["restartCount"] + 1
+    failed = started - ("running" in box["state"])
+    return Awaited(name, why, f"{box['name']} {cause}{said and f': {said}'}", _place(pod, box), started, failed)
 
 
 def _name(one: Json) -> str:

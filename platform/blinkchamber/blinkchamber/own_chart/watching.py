@@ -21,17 +21,18 @@ from chaosblink.state import write_private
 Progress = Callable[[str], None]
 SYSTEM = ("kube-system", "local-path-storage", names.NAMESPACE)
 STUCK_AFTER_S = 600
-"""Seconds without progress after which any installation is given up."""
+"""Seconds without progress after which any installation is given up. Kubernetes pauses up to 360 s between retries."""
 WHILE_A_JOB_RUNS_S = 240
 """The same with a trouble, if a Job that may cure it is at work."""
 TROUBLES = {
     Why.FAILED: (0, "correct it"),
     Why.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
-    Why.PULL_FAILS: (90, "check the network, or pull it yourself and load it with --image"),
+    Why.PULL_FAILS: (STUCK_AFTER_S, "check the network, or pull it yourself and load it with --image"),
     Why.REFUSED: (60, "correct the chart, or supply what is missing with --manifest"),
     Why.NO_NODE: (60, "lower its requests or relax its placement in a further values file"),
     Why.LACKS: (60, "supply it with --manifest, --before-install or --after-vault"),
     Why.CRASHES: (120, "correct it, or turn that part off in a further values file"),
+    Why.JOB_RETRIES: (STUCK_AFTER_S, "correct it, or turn that part off in a further values file"),
 }
 """For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
 _PLAIN = re.compile("(?i)(user(name)?|dbname|database|host|port|mount|issuer)$")
@@ -52,6 +53,8 @@ class Watch:
         self._api, self._namespaces, self._progress, self._clock = api, namespaces, progress, clock
         self._reached: set[str] = set()
         self._named: set[tuple[str, Why]] = set()
+        self._started: dict[str, int] = {}
+        """How many attempts of each crashing pod had started at the last progress."""
         self._moved, self._shown = clock(), (-float("inf"), "")
 
     def listed(self, root: str, resource: str, **query: Any) -> list[Json]:
@@ -73,6 +76,7 @@ class Watch:
     def moved(self) -> None:
         """Note progress that the cluster's objects do not show."""
         self._moved = self._clock()
+        self._started.clear()
 
     def is_done(self, seen: Snapshot, also: Collection[Awaited] = ()) -> bool:
         """Show what is awaited, and return whether nothing is; PlatformError if the installation is stuck."""
@@ -81,16 +85,24 @@ class Watch:
             self.moved()
         awaited = [*seen.awaited(), *also]
         troubles = [one for one in awaited if one.why.is_trouble]
-        for one in (one for one in troubles if (one.name, one.why) not in self._named):
+        for one in (one for one in troubles if TROUBLES[one.why][0] and (one.name, one.why) not in self._named):
             self._named.add((one.name, one.why))
-            self._progress(f"cannot start so far: {without_secrets(str(one))}")
+            self._progress(f"not ready yet, Kubernetes retries: {without_secrets(str(one))}")
         idle = self._clock() - self._moved
-        if lasting := [one for one in troubles if idle >= _patience(one.why, {other.why for other in awaited})]:
+        retried = [one for one in troubles if self._was_retried(one) or idle >= STUCK_AFTER_S]
+        if lasting := [one for one in retried if idle >= _patience(one.why, {other.why for other in awaited})]:
             raise self.failure(f"the chart does not start; {TROUBLES[lasting[0].why][1]}", lasting)
         if awaited and idle >= STUCK_AFTER_S:
             raise self.failure(f"the installation has made no progress for {STUCK_AFTER_S} s", awaited)
         self._show(awaited)
         return not awaited
+
+    def _was_retried(self, trouble: Awaited) -> bool:
+        """Return false for a crash until an attempt that began after the last progress has failed too."""
+        if trouble.why is not Why.CRASHES:
+            return True
+        before = self._started.setdefault(trouble.name, trouble.started)
+        return trouble.failed > before
 
     def _show(self, awaited: list[Awaited]) -> None:
         shown = [one.name.rpartition("/")[2] for one in awaited]
@@ -152,11 +164,15 @@ class Watch:
 
 
 def _patience(trouble: Why, others: set[Why]) -> float:
-    """Return the seconds for which a trouble may last. A pod whose image is on its way may still cure it."""
+    """Return the seconds for which a trouble may last. A pod that awaits its image, or a Job, may still cure it."""
     seconds = TROUBLES[trouble][0]
-    if seconds and Why.PULLING in others:
+    if seconds and others & {Why.PULLING, Why.PULL_FAILS}:
         return STUCK_AFTER_S
-    return WHILE_A_JOB_RUNS_S if Why.WORKING in others and trouble in (Why.LACKS, Why.CRASHES) else seconds
+    if trouble not in (Why.LACKS, Why.CRASHES):
+        return seconds
+    if Why.JOB_RETRIES in others:
+        return STUCK_AFTER_S
+    return WHILE_A_JOB_RUNS_S if Why.WORKING in others else seconds
 
 
 def _when(event: Json) -> str:
