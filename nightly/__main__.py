@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import re
 import shutil
 import signal
@@ -17,6 +16,7 @@ import click
 from blinkchamber.cli.options import values_options
 from chaosblink import subject, terminal, text_files
 from chaosblink.cli.options import clear_errors_of
+from chaosblink.digests import slow_digest
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.locations import ROOT
@@ -122,10 +122,11 @@ def _values() -> list[str]:
 
 
 def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) -> Night:
-    digest = hashlib.sha256(repr(options["overrides"]).encode()).hexdigest()[:8]
     commit, new_files = nights.code()
+    values = repr(options["overrides"])
+    digest = slow_digest(values, commit)
     tested, names = nights.Tested(commit, subject.current(), size, digest, new_files), [part.name for part in chosen]
-    if options["page_only"] and (night := nights.ended(home / options["name"], tested, names)):
+    if options["page_only"] and (night := nights.ended(home / options["name"], tested, names, values)):
         return night
     if not (options["new"] or options["name"]) and (night := nights.unfinished(home, tested, names)):
         click.echo(f"going on with the interrupted night {night.folder}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import fcntl
+import hashlib
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -15,6 +16,7 @@ from typing import TypeVar
 import msgspec
 
 from chaosblink import text_files, version
+from chaosblink.digests import slow_digest
 from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
 from chaosblink.signoff.signature import check_unsigned, is_signed
@@ -32,7 +34,7 @@ _CODE = ("chaosblink", "defects", "experiments", "loadtests", "nightly", "platfo
 
 @dataclass(frozen=True, slots=True)
 class Tested:
-    """What must stay the same throughout a night. The values may hold secrets, so only their digest is kept."""
+    """What must stay the same throughout a night. The values may hold secrets, so only a slow digest is kept."""
 
     commit: str
     subject: str
@@ -139,14 +141,16 @@ def opened(home: Path, name: str | None, tested: Tested, parts: list[str]) -> Ni
     return Night(folder, plan)
 
 
-def ended(folder: Path, tested: Tested, parts: list[str]) -> Night | None:
+def ended(folder: Path, tested: Tested, parts: list[str], values: str) -> Night | None:
     """Return a night of other code whose parts have all ended. Its page can be written again, but not its results."""
     plan = read(folder / PLAN, Plan)
     if not plan or plan.tested == tested:
         return None
     check_unsigned(folder)
     night = Night(folder, plan)
-    same_options = (night.size, plan.tested.values_digest) == (tested.size, tested.values_digest)
+    until_0_7_0 = hashlib.sha256(values.encode()).hexdigest()[:8]
+    same_values = plan.tested.values_digest in (until_0_7_0, slow_digest(values, plan.tested.commit))
+    same_options = same_values and night.size == tested.size
     return night if same_options and all(map(night.has_ended, [*parts, *plan.parts])) else None
 
 

@@ -296,7 +296,7 @@ def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[
         return ["OTHER CHART: the signature names none, because its run installed no chart"]
     names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
     chart = Chart(source, files, release=names["release"], namespace=names["namespace"])
-    return identity.differences(identity.identify(chart), scope.chart, scope.images)
+    return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
 
 
 def _ran(scope: Scope, image: str) -> bool:

@@ -1,8 +1,10 @@
 """A signature names the chart that was tested, and `verify` compares that with the chart at hand."""
 
+import hashlib
 import json
 import shutil
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -33,6 +35,10 @@ FILES = {
     "shop/charts/cache/templates/cache.yaml": PODS.replace("NAME", "cache") + '# {{ .Files.Get "start.sh" | trim }}\n',
     "values.yaml": "password: s3cret-of-the-shop\nsize: 3\n",
 }
+DIGESTS_OF_0_7_0 = {
+    "files": "sha256:98df127d582f3e4baf752c50c751a0aa9302ea105583369227a5f34cc3571b6a",
+    "values": "sha256:51ad2a4a41f69082e3e0462d07096ac321877bbcfbefd2847fe07b9bb6a4281b",
+}
 
 
 def call(code, *arguments):
@@ -52,11 +58,11 @@ def pod(image, image_id):
     return {"spec": {"containers": [{"name": "main", "image": image}]}, "status": status}
 
 
-def signed(folder, pods):
+def signed(folder, pods, **digests):
     write(folder, FILES)
     run = build(folder / "run", ["vault-leader-kill"], 1)
     chart = helm.Chart(str(folder / "shop"), (str(folder / "values.yaml"),), release="shop")
-    identity.record(run, identity.identify(chart), identity.images_of(pods))
+    identity.record(run, replace(identity.identify(chart), **digests), identity.images_of(pods))
     publish(run)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", folder / "key"], check=True)
     call(0, "sign", run, "--key", folder / "key")
@@ -77,7 +83,7 @@ def at_hand(tmp_path, monkeypatch):
 
 def test_the_report_and_the_signature_name_the_chart_but_no_value(run):
     page = read(run / "index.html").text
-    assert all(each in page for each in ("Chart: shop 1.2.0, with the values sha256:", "web:1", DIGEST))
+    assert all(each in page for each in ("Chart: shop 1.2.0, with the values scrypt:", "web:1", DIGEST))
     assert f"image: web:1 ({DIGEST})" in call(0, "verify", run, "--verbose")
     assert not [file for file in run.iterdir() if file.is_file() and b"s3cret" in file.read_bytes()]
 
@@ -127,6 +133,27 @@ def test_a_sub_chart_beside_its_own_archive_counts():
 def test_values_count_as_helm_reads_them(at_hand, one, other):
     write(at_hand, {"one.yaml": f"tag: {one}\n", "other.yaml": f"tag: {other}\n"})
     assert len({identity.identify(helm.Chart("shop", (file,))).values for file in ("one.yaml", "other.yaml")}) == 2
+
+
+@pytest.mark.usefixtures("at_hand")
+def test_the_digests_are_salted_and_slow_and_the_same_in_every_shard():
+    chart = helm.Chart("shop", ("values.yaml",))
+    first = identity.identify(chart)
+    values = b'[[["password"], "s3cret-of-the-shop"], [["size"], 3]]'
+    slow = hashlib.scrypt(values, salt=first.files.encode(), n=2**17, r=8, p=1, maxmem=2**28, dklen=32)
+    assert (first.values, first.files[:7]) == (f"scrypt:{slow.hex()}", "scrypt:")
+    assert identity.identify(chart) == first
+
+
+def test_other_files_do_not_make_the_same_values_differ(run, at_hand):
+    write(at_hand, {"shop/templates/more.yaml": "# nothing yet\n"})
+    assert "OTHER VALUES" not in call(1, "verify", run, "--chart", "shop", "-f", "values.yaml")
+
+
+def test_a_signature_of_0_7_0_still_matches_only_its_chart(at_hand):
+    run = signed(at_hand, [pod("web:1", DIGEST), pod("cache:1", DIGEST)], **DIGESTS_OF_0_7_0)
+    call(0, "verify", run, "--chart", "shop", "-f", "values.yaml")
+    assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
 
 
 def test_an_image_is_required_by_its_digest(run):

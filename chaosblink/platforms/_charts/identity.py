@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from chaosblink import text_files
+from chaosblink.digests import slow_digest
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.recorded_run import CHART, IMAGES, RUN, WORDS
 from chaosblink.platforms._charts import objects
@@ -25,7 +26,7 @@ from chaosblink.platforms._charts.release import Release
 _LEFT_OUT = re.compile(r"(charts/[^/]+/)*(Chart\.lock|(\.git|reports)/.*)")
 """The files that are not in a chart's digest."""
 _DIGEST = re.compile("sha256:[0-9a-f]{64}")
-_SHOWN = len("sha256:") + 12
+_SHOWN = len("scrypt:") + 12
 
 
 @dataclass(frozen=True)
@@ -51,8 +52,12 @@ class RanImage(NamedTuple):
     digest: str
 
 
-def identify(chart: Chart) -> ChartIdentity:
-    """Render a chart and return its identity. A folder has the same one as its packaged archive."""
+def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIdentity:
+    """Render a chart and return its identity. A folder has the same one as its packaged archive.
+
+    The chart's name and version salt the digest of its files, which salts that of the values. So the shards of a run
+    agree. With the chart of a signature, the digests are made like the `signed` ones, and can be compared with them.
+    """
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
         try:
@@ -60,11 +65,14 @@ def identify(chart: Chart) -> ChartIdentity:
         except RenderError as error:
             raise PlatformError(f"the chart does not render: {error}; check its values") from None
         described = ChartFiles.read(renderer.path).data("Chart.yaml")
-        archive, values = renderer.archive(), _digest_of_values(renderer)
+        archive, values = renderer.archive(), _values_of(renderer)
     servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
     images = sorted({text(box.spec, "image") for box in servers if not box.workload.operated})
     name, version = text(described, "name"), text(described, "version")
-    return ChartIdentity(name, version, _digest_of(archive), values, chart.release, chart.namespace, tuple(images))
+    signed = signed or {}
+    files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))
+    of_values = _digest(values, signed.get("files", files), like=signed.get("values", ""))
+    return ChartIdentity(name, version, files, of_values, chart.release, chart.namespace, tuple(images))
 
 
 def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
@@ -109,23 +117,27 @@ def _tested(identity: ChartIdentity, servers: str) -> str:
     return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 
 
-def _digest_of(archive: bytes) -> str:
-    """Return a digest of a packaged chart. A sub-chart that is there twice, as a folder and packed, counts twice."""
+def _files_of(archive: bytes) -> list[tuple[str, str]]:
+    """Return the names and checksums in a packaged chart. A sub-chart that is both a folder and packed counts twice."""
     found = []
     with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
         for member in packed:
             name = member.name.partition("/")[2]
             if not _LEFT_OUT.fullmatch(name) and (file := packed.extractfile(member)):
                 found.append((name, hashlib.sha256(file.read()).hexdigest()))
-    return _digest(sorted(found))
+    return sorted(found)
 
 
-def _digest_of_values(renderer: Renderer) -> str:
-    """Return a digest of the values as Helm reads them, which is not as Python does for `089` or `y`."""
+def _values_of(renderer: Renderer) -> list[Any]:
+    """Return the values as Helm reads them, which is not as Python does for `089` or `y`."""
     empty = [pair for pair in objects.flattened(renderer.as_helm_reads()) if pair[1] in (None, {})]
     others = [pair for pair in objects.flattened(renderer.printed_values()) if pair[1] not in (None, {})]
-    return _digest(sorted(empty + others, key=lambda pair: pair[0]))
+    return sorted(empty + others, key=lambda pair: pair[0])
 
 
-def _digest(data: Any) -> str:
-    return f"sha256:{hashlib.sha256(json.dumps(data, sort_keys=True, default=str).encode()).hexdigest()}"
+def _digest(data: Any, salt: str, like: str) -> str:
+    """Return a slow digest, because files and values may hold passwords. Signatures of 0.7.0 have plain SHA-256."""
+    dumped = json.dumps(data, sort_keys=True, default=str)
+    if like.startswith("sha256:"):
+        return f"sha256:{hashlib.sha256(dumped.encode()).hexdigest()}"
+    return slow_digest(dumped, salt)
