@@ -110,7 +110,7 @@ class Entry:
 
 def now() -> float:
     """Return the seconds since boot, sleep included."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
+    return processes.since_boot()
 
 
 def boot() -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import select
 import signal
@@ -9,6 +10,18 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+
+# Python has names for these only if it was built with recent kernel headers, which those of conda-forge were not.
+_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
+"""Linux's numbers of two system calls, on x86-64 and arm64 alike."""
+_CLOCK_BOOTTIME = 7
+_LIBC = ctypes.PyDLL(None, use_errno=True)
+"""Unlike CDLL, it keeps the GIL, so no other thread delays the next signal."""
+
+
+def since_boot() -> float:
+    """Return the seconds since boot, sleep included."""
+    return time.clock_gettime(_CLOCK_BOOTTIME)
 
 
 def started(pid: int) -> int | None:
@@ -39,6 +52,12 @@ def _stat(pid: int) -> list[str]:
         return []
 
 
+def _system_call(*arguments: int) -> int:
+    if (result := int(_LIBC.syscall(*map(ctypes.c_long, arguments)))) < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
 @contextmanager
 def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
     """Yield pidfds of those of the given processes (pid to start tick) that still live: {pid: pidfd}."""
@@ -46,7 +65,7 @@ def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
     try:
         for pid, tick in ticks.items():
             try:
-                handles[pid] = os.pidfd_open(pid)
+                handles[pid] = _system_call(_PIDFD_OPEN, pid, 0)
             except ProcessLookupError:
                 continue
             if started(pid) != tick:  # the pid was reused before it was held
@@ -61,7 +80,7 @@ def send(handles: dict[int, int], number: signal.Signals) -> None:
     """Signal every held process, in order and without a pause; ignore those that are gone."""
     for handle in handles.values():
         with suppress(ProcessLookupError):
-            signal.pidfd_send_signal(handle, number)
+            _system_call(_PIDFD_SEND_SIGNAL, handle, number, 0, 0)
 
 
 def send_to(ticks: dict[int, int], number: signal.Signals) -> None:

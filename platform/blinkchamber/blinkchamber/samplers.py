@@ -10,6 +10,7 @@ from chaosblink.history import OTHERS, Event
 from chaosblink.observer import machine
 from chaosblink.observer.processes import TICK_S, Process, ProcessTable
 from chaosblink.observer.spec import ObserverSpec, Processes
+from chaosblink.platforms.processes import since_boot
 
 COUNTED = (0, 1, 2, machine.STEAL)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
@@ -78,7 +79,7 @@ class CpuSampler:
         life = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
         # It leaves both when it exits, but its CPU time still belongs to its instance.
-        if life not in self._owners or time.clock_gettime(time.CLOCK_BOOTTIME) - process.started * TICK_S < 2:
+        if life not in self._owners or since_boot() - process.started * TICK_S < 2:
             found = self._by_namespace(process.pid) or self._by_directory(process.pid)
             self._owners[life] = found or self._owners.get(life)
         return self._owners[life]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -53,7 +52,7 @@ def test_a_program_for_openbao_is_refused() -> None:
 def kms(folder: Path, key: bytes) -> Iterator[httpx.Client]:
     """Yield a client of the stand-in beside a server, then kill the server; the stand-in must end too."""
     (folder / "seal-key").write_bytes(key)
-    command = [sys.executable, CHART / "files/kms/kms.py", "sh", "-c", "echo started; read line"]
+    command = ["/usr/bin/python3", CHART / "files/kms/kms.py", "sh", "-c", "echo started; read line"]
     pipe = subprocess.PIPE
     with subprocess.Popen(command, cwd=folder, env=minimal(SECRETS="."), stdin=pipe, stdout=pipe) as server:
         assert server.stdout.readline() == b"started\n"
