@@ -68,7 +68,7 @@ def test_a_merged_mapping_may_repeat_a_key(tmp_path):
     assert read_yaml(tmp_path / "file.yaml")["c"] == {"k": 3}
 
 
-@pytest.mark.parametrize(("content", "cause"), [('{"a": 1,\n}', "line 2"), ('{"a": 1, "a": 2}', "a occurs twice")])
+@pytest.mark.parametrize(("content", "cause"), [('{"a":\n}', "line 2"), ('{"a": 1, "a": 2}', "a occurs twice")])
 def test_a_broken_json_file_is_named_with_its_cause(tmp_path, content, cause):
     (tmp_path / "run.json").write_text(content)
     with pytest.raises(FileError, match=rf"run\.json.*{cause}"):
