@@ -87,7 +87,8 @@ inside() {
   done
   keep_details
   # Without root, the engine shows the user as root, so this is right there too.
-  chown --recursive --no-dereference --from=0 --reference="$1" reports
+  chown --recursive --no-dereference --from=0 --reference="$1" reports 2>/dev/null ||
+    true # a folder that a virtual machine shares may refuse this, and belongs to the user anyway
   exit $status
 }
 
