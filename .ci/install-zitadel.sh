@@ -3,7 +3,7 @@
 #
 #   install-zitadel.sh FOLDER
 #
-# Environment: RELEASES, another name for CHAOSBLINK_ZITADEL_RELEASES.
+# Environment: RELEASES, another name for CHAOSBLINK_ZITADEL_RELEASES. A mirror needs CHAOSBLINK_ZITADEL_CHECKSUM.
 set -euo pipefail
 export CHAOSBLINK_ZITADEL_RELEASES=${RELEASES:-${CHAOSBLINK_ZITADEL_RELEASES:-}}
 exec "$(dirname "$0")/../scripts/fetch-zitadel.sh" "$@"

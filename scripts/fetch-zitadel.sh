@@ -3,9 +3,10 @@
 #
 #   fetch-zitadel.sh FOLDER
 #
-# The version is that of platform/upstream, and the archive must match the release's own checksums.txt.
+# The version is that of platform/upstream. The archive must match the user's checksum, or else GitHub's checksums.txt.
 # It is the program for Linux, also on macOS, where `make chaos-container` calls this with bash 3 and BSD's tools.
 # Environment: CHAOSBLINK_ZITADEL_RELEASES, the address of a mirror of its releases.
+#              CHAOSBLINK_ZITADEL_CHECKSUM, the archive's SHA-256, without which no mirror is used.
 set -euo pipefail
 refuse() { echo "ZITADEL's release cannot be fetched: $*" >&2 && exit 2; }
 
@@ -39,20 +40,30 @@ x86_64) name=zitadel-linux-amd64 ;;
 aarch64 | arm64) name=zitadel-linux-arm64 ;;
 *) refuse "there is none for $(uname -m); build it from its source" ;;
 esac
-if [[ -x $folder/zitadel && $(cat "$folder/.zitadel-release" 2>/dev/null) == "$(record "$folder/zitadel")" ]]; then exit 0; fi
+wanted=${CHAOSBLINK_ZITADEL_CHECKSUM:-}
+[[ $wanted =~ ^([0-9a-f]{64})?$ ]] || refuse "CHAOSBLINK_ZITADEL_CHECKSUM must be 64 lower-case hexadecimal digits"
+kept=$(cat "$folder/.zitadel-release" 2>/dev/null) || true
+if [[ -x $folder/zitadel && $kept == "$(record "$folder/zitadel")"*"$wanted" ]]; then exit 0; fi
 
+[[ -z ${CHAOSBLINK_ZITADEL_RELEASES:-} || -n $wanted ]] ||
+  refuse "a mirror needs a checksum: set CHAOSBLINK_ZITADEL_CHECKSUM to the SHA-256 of $name.tar.gz in the official $version/checksums.txt"
 command -v curl >/dev/null || refuse "install curl"
 umask 022 # servers run as other users
 work=$({ mkdir -p "$folder" && mktemp -d "$folder/.partial-XXXXXX"; } 2>/dev/null) ||
   refuse "$folder cannot be written; choose another folder"
 trap 'rm -rf "$work"' EXIT
 echo "downloading ZITADEL $version (licence AGPL-3.0) to $folder/zitadel"
-download checksums.txt
+[[ -n $wanted ]] || download checksums.txt
 download "$name.tar.gz"
-grep -Eq "^$(sha256 "$work/$name.tar.gz") (.*[ */])?$name\.tar\.gz[[:space:]]*$" "$work/checksums.txt" ||
-  refuse "$name.tar.gz does not match the release's checksums.txt; try again, or use another mirror"
+found=$(sha256 "$work/$name.tar.gz")
+if [[ -n $wanted ]]; then
+  [[ $found == "$wanted" ]] || refuse "$name.tar.gz does not match CHAOSBLINK_ZITADEL_CHECKSUM; check that, or use another mirror"
+else
+  grep -Eq "^$found (.*[ */])?$name\.tar\.gz[[:space:]]*$" "$work/checksums.txt" ||
+    refuse "$name.tar.gz does not match the release's checksums.txt; try again"
+fi
 tar -xOf "$work/$name.tar.gz" "$name/zitadel" >"$work/zitadel" 2>/dev/null && [[ -s $work/zitadel ]] ||
   refuse "$name/zitadel cannot be unpacked; check that $folder has room, and that a mirror has the official archive"
 chmod 755 "$work/zitadel"
-record "$work/zitadel" >"$work/.zitadel-release"
+echo "$(record "$work/zitadel") $found" >"$work/.zitadel-release"
 mv -f "$work/zitadel" "$work/.zitadel-release" "$folder" # so the program has its name only when it is complete

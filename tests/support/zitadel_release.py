@@ -13,9 +13,14 @@ import yaml
 from chaosblink.locations import PLATFORM
 
 MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
+CHECKSUM = "CHAOSBLINK_ZITADEL_CHECKSUM"
 VERSION = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["image"]["tag"]
 NAME = f"zitadel-linux-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}"
 PROGRAM = f"#!/bin/sh\necho zitadel version {VERSION}\n".encode()
+
+
+def checksum(archive: Path) -> str:
+    return hashlib.sha256(archive.read_bytes()).hexdigest()
 
 
 def publish(mirror: Path, member: str = f"{NAME}/zitadel", listed_as: str = f"{NAME}.tar.gz") -> Path:
@@ -25,5 +30,5 @@ def publish(mirror: Path, member: str = f"{NAME}/zitadel", listed_as: str = f"{N
     entry.size = len(PROGRAM)
     with tarfile.open(file, "w:gz") as archive:
         archive.addfile(entry, io.BytesIO(PROGRAM))
-    file.with_name("checksums.txt").write_text(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {listed_as}\n")
+    file.with_name("checksums.txt").write_text(f"{checksum(file)}  {listed_as}\n")
     return file

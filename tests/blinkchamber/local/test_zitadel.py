@@ -122,9 +122,9 @@ def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) ->
     installed = tmp_path / "opt" / "zitadel"
 
     def install(checksum: str) -> int:
-        archive.with_name("checksums.txt").write_text(f"{checksum}  {archive.name}\n")
+        variables = minimal(RELEASES=tmp_path.as_uri(), CHAOSBLINK_ZITADEL_CHECKSUM=checksum)
         command = [PLATFORM.parent / ".ci/install-zitadel.sh", installed.parent]
-        return subprocess.run(command, env=minimal(RELEASES=tmp_path.as_uri()), check=False).returncode
+        return subprocess.run(command, env=variables, check=False).returncode
 
     assert (install("0" * 64), installed.exists()) == (2, False)
     assert install(hashlib.sha256(archive.read_bytes()).hexdigest()) == 0

@@ -27,13 +27,17 @@ class Program(NamedTuple):
     pattern: bytes
     how_to_get: str
 
-    def find(self, path: str = "") -> tuple[Path, str]:
-        """Return the program at `path` or on the PATH, and its version; PlatformError unless it is this product."""
+    def locate(self, path: str = "") -> Path:
+        """Return the program at `path` or on the PATH, without running it; PlatformError if there is none."""
         found = shutil.which(os.path.expanduser(path) or self.name, path=for_tools()["PATH"])  # noqa: PTH111 - never raises
         if not found:
             place = f"at {path!r}" if path else "on the PATH"
             raise PlatformError(f"{self.product}'s program is not {place}: {self.how_to_get}")
-        said = b""
+        return Path(found).absolute()
+
+    def find(self, path: str = "") -> tuple[Path, str]:
+        """Return the program at `path` or on the PATH, and its version; PlatformError unless it is this product."""
+        found, said = self.locate(path), b""
         with suppress(OSError, subprocess.SubprocessError):
             said = subprocess.check_output(
                 [found, self.argument],
@@ -44,7 +48,7 @@ class Program(NamedTuple):
             )
         if not (version := re.match(self.pattern, said)):
             raise PlatformError(f"`{found} {self.argument}` does not name {self.product}: {self.how_to_get}")
-        return Path(found).resolve(), version[1].decode(errors="replace")
+        return found.resolve(), version[1].decode(errors="replace")
 
 
 def _cached(folder: str, name: str) -> Path:

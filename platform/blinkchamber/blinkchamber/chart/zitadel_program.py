@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Callable
+from contextlib import suppress
+from mmap import ACCESS_READ, mmap
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +18,7 @@ from chaosblink.instances import PlatformError
 
 _RELEASE = "release"
 """The value of zitadel.program that means the official release."""
-_MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
+_MIRROR = ("CHAOSBLINK_ZITADEL_RELEASES", "CHAOSBLINK_ZITADEL_CHECKSUM")
 HOW_TO_GET = f"name the program of a version 4, or write `{_RELEASE}` to download it (docs/guides/zitadel.md)"
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
 
@@ -28,6 +30,20 @@ def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
     refuse_unfit(values)
     named = values["zitadel"]["program"]
     return find(str(_fetched(progress)) if named == _RELEASE else named)
+
+
+def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
+    """Like `chosen`, but never run the program: it is for Linux, and this machine may be a Mac."""
+    if not runs_program(values):
+        return None
+    refuse_unfit(values)
+    if (named := values["zitadel"]["program"]) == _RELEASE:
+        return _fetched(progress)
+    program = PROGRAM.locate(named)
+    with suppress(OSError, ValueError), program.open("rb") as file, mmap(file.fileno(), 0, access=ACCESS_READ) as held:
+        if held[:4].startswith((b"\x7fELF", b"#!")) and held.find(b"zitadel") >= 0:
+            return program.resolve()
+    raise PlatformError(f"{program} is not ZITADEL's program for Linux: {HOW_TO_GET}")
 
 
 def refuse_unfit(values: dict[str, Any]) -> None:
@@ -48,7 +64,7 @@ def find(path: str) -> Path:
 def _fetched(progress: Callable[[str], None]) -> Path:
     """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
     program, problem = _cached("zitadel", "zitadel"), ""
-    variables = of_caller() | {"PATH": for_tools()["PATH"], _MIRROR: os.environ.get(_MIRROR, "")}
+    variables = of_caller() | {"PATH": for_tools()["PATH"]} | {name: os.environ.get(name, "") for name in _MIRROR}
     command = ["bash", str(SCRIPTS / "fetch-zitadel.sh"), str(program.parent)]
     with subprocess.Popen(
         command, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"

@@ -15,7 +15,7 @@ def variables(
     """Return the environment of the scripts that build them."""
     values = complete(overridden({}, overrides))
     programs = {
-        "ZITADEL": zitadel_program.chosen(values, progress),
+        "ZITADEL": zitadel_program.for_image(values, progress),
         "HASHICORP_VAULT": vault_program.chosen(values, progress),
     }
     return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
