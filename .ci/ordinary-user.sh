@@ -27,6 +27,9 @@ if ! command -v sudo >/dev/null; then
   apt-get update -qq
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends sudo >/dev/null
 fi
+if id "$person" >/dev/null 2>&1 && [[ ! -e $right ]]; then
+  echo "ordinary-user.sh: the user $person exists, and this script did not create it: rename that user" >&2 && exit 2
+fi
 remove # leftovers of a killed run
 trap remove EXIT
 useradd --create-home --shell /bin/bash "$person"

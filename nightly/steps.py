@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from blinkchamber import creator
 from blinkchamber.local.target import state_of
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import postponed, undisturbed
@@ -25,6 +26,8 @@ from nightly.parts import CHAOSBLINK, NAME, Experiments, Part, Search, Step
 
 LOG, ENDED, INTERRUPTED = "log.txt", "ended.json", "interrupted"
 TIMED_OUT = 124
+CREATOR = f"a night in {ROOT}"
+_OWN_PLATFORM = f"--name={NAME}"
 _CTRL_C = (130, -signal.SIGINT, -signal.SIGTERM)
 """The exit codes of a command that was interrupted, as at a shutdown that reaches it before the night."""
 _CLEAN_UP_S = 600
@@ -56,6 +59,12 @@ def is_due(part: Part, folder: Path) -> bool:
 def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     """Run a step. If it was interrupted before, that attempt is kept beside it."""
     _check_code(tested)
+    is_left = any(_OWN_PLATFORM in each for each in step.commands) and state_of(NAME).exists()
+    if is_left and creator.of(state_of(NAME)) != CREATOR:
+        raise PlatformError(
+            f"a night needs the name {NAME!r}, and did not create the platform that has it: "
+            f"remove that with `chaosblink down --name {NAME}`, and give yours another --name"
+        )
     folder.with_name(nights.RESULT).unlink(missing_ok=True)
     if (folder / LOG).exists():  # a night that was killed could not take its runs
         _take_runs({each for each in RUNS.glob("*") if each.lstat().st_mtime >= folder.stat().st_mtime}, folder)
@@ -68,8 +77,8 @@ def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     log, before, began = folder / LOG, set(RUNS.glob("*")), time.monotonic()
     log.touch()
     try:
-        if any(f"--name={NAME}" in each for each in step.commands) and state_of(NAME).exists():  # of a killed night
-            call([*CHAOSBLINK, "down", "--target=local", f"--name={NAME}"], log, _CLEAN_UP_S)
+        if is_left:  # by a killed night
+            call([*CHAOSBLINK, "down", "--target=local", _OWN_PLATFORM], log, _CLEAN_UP_S)
         words = error_in if isinstance(part, Experiments | Search) else last_words
         ends = [(call(command, log, step.within_s), words(log)) for command in step.commands]
     finally:
@@ -87,13 +96,14 @@ def _check_code(tested: nights.Tested) -> None:
 
 def call(command: Sequence[str], log: Path, within_s: float) -> int:
     """Run a command and return its exit code. It gets Ctrl-C if it takes too long, or if the night ends or dies."""
+    own = {creator.VARIABLE: CREATOR} if _OWN_PLATFORM in command else {}
     with (
         postponed() as noted,
         log.open("a") as output,
         subprocess.Popen(
             ["setpriv", "--pdeathsig=INT", *command],
             cwd=ROOT,
-            env={name: value for name, value in os.environ.items() if name not in _OF_MAKE},
+            env={name: value for name, value in os.environ.items() if name not in _OF_MAKE} | own,
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,

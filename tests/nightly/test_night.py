@@ -262,3 +262,16 @@ def test_a_night_of_release_0_5_0_opens_and_is_a_baseline(home):
     assert night(home, "defects", "--night=old", "--page-only", "--rounds=30").exit_code == 2
     night(home, "defects")
     assert "the same result as in old" in latest(home)
+
+
+@pytest.mark.parametrize(("made_by", "code", "commands"), [("", 2, 0), (steps.CREATOR, 0, 2)], ids=["user", "night"])
+def test_a_night_removes_only_a_platform_that_a_night_has_left(home, tmp_path, monkeypatch, made_by, code, commands):
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
+    (left := tmp_path / "state/nightly").mkdir(parents=True)
+    (left / "creator").write_text(made_by)
+    note = ("sh", "-c", 'echo "$CHAOSBLINK_CREATOR" >>ran', "sh")
+    monkeypatch.setattr(steps, "CHAOSBLINK", note)
+    monkeypatch.setitem(PARTS, "defects", Part("defects", "suite", "", (shlex.join([*note, "--name=nightly"]),)))
+    (noted := home.with_name("ran")).touch()
+    assert night(home, "defects").exit_code == code
+    assert noted.read_text().splitlines() == [steps.CREATOR] * commands

@@ -16,6 +16,7 @@ from pathlib import Path
 import filelock
 import psutil
 
+from blinkchamber import creator
 from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import laid_over
 from blinkchamber.chart.zitadel_clients import needs_set_up
@@ -118,10 +119,13 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
             )
         if namespaces and network.stands(name):
             raise PlatformError(f"platform {name!r} exists here with another CHAOSBLINK_STATE: choose another --name")
+        if namespaces and (taken := network.taken(Layout(name, values, "", namespaces))):
+            raise PlatformError(f"the network namespace {taken[0]} exists, and is not ours: choose another --name")
         layout = Layout(name, values, _free_prefix(root, namespaces), namespaces)
         state.mkdir(mode=0o755)
         try:
             stack.enter_context(coming_up(state))
+            creator.record(state)
             write_record(state, layout, "coming up")
         except BaseException:  # without a record, `down` would not find it and `up` would refuse its name
             with undisturbed():
@@ -299,16 +303,19 @@ def down(name: str) -> None:
     own_state(name)
     with filelock.FileLock(state_root() / "claims.lock"):  # another `down` may be quicker
         state = own_state(name)
-        _remove(read_record(name)[0], state)
+        if (layout := read_record(name)[0]).name != name:
+            raise PlatformError(f"{state} is not a platform's own folder, but has the record of {layout.name!r}")
+        _remove(layout, state)
 
 
 def _remove(layout: Layout, state: Path) -> None:
     Supervisor(state).kill()
-    _end_processes(layout, state)
-    if layout.namespaces:
-        network.destroy(layout)
-    else:
+    if not layout.namespaces:
+        _end_processes(layout, state)
         _free_memory(layout, state)
+    elif not network.name_is_reused(layout):
+        _end_processes(layout, state)
+        network.destroy(layout)
     for place in state.iterdir():
         if place.is_dir() and not place.is_symlink():
             shutil.rmtree(place)

@@ -10,7 +10,9 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import subprocess
+import zlib
 from collections.abc import Callable, Iterator
 from functools import partial
 from ipaddress import IPv4Network
@@ -22,6 +24,7 @@ import psutil
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
+from chaosblink.state import state_root
 
 if TYPE_CHECKING:
     from blinkchamber.local.layout import Layout
@@ -120,6 +123,7 @@ def create(layout: Layout) -> None:
     _ip_batch(
         f"netns add {fabric}",
         f"link add {leg} type veth peer name host netns {fabric}",
+        f"link set {leg} alias {_mark(layout)}",
         f"address add {host(layout)}/24 dev {leg}",
         f"link set {leg} up",
     )
@@ -140,14 +144,39 @@ def _joins(port: str) -> tuple[str, str]:
 
 def destroy(layout: Layout) -> None:
     """Remove what `create` made, even if it was interrupted; no error for anything that is already gone."""
+    leg = host_leg(layout)
+    addresses = [f"link delete {leg}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
     for command in (
         *(f"netns delete {instance.node}" for instance in layout.instances()),
-        f"link delete {host_leg(layout)}",
+        *(addresses if leg not in _legs_of_others(layout) else ()),
         f"netns delete {fabric_name(layout)}",
-        f"route delete blackhole {layout.prefix}.0/24 metric 9999",
     ):
         with contextlib.suppress(PlatformError):
             _ip(*command.split())
+
+
+def _mark(layout: Layout) -> str:
+    """Return the alias of a platform's interface. It tells platforms with different state folders apart."""
+    return f"{layout.name}@{zlib.crc32(os.fsencode(state_root().resolve())):08x}"
+
+
+def _legs_of_others(layout: Layout) -> dict[str, str]:
+    """Return the interfaces of other platforms, each with the platform's name."""
+    marks = {}
+    with contextlib.suppress(PlatformError):
+        marks = {link["ifname"]: link.get("ifalias", "") for link in json.loads(_ip("-json", "link", "show"))}
+    others = {leg: mark for leg, mark in marks.items() if leg.startswith(LEG) and mark not in ("", _mark(layout))}
+    return {leg: mark.partition("@")[0] for leg, mark in others.items()}
+
+
+def name_is_reused(layout: Layout) -> bool:
+    """Return whether the namespaces with this platform's names are another's, as may happen after a reboot."""
+    return layout.name in _legs_of_others(layout).values()
+
+
+def taken(layout: Layout) -> list[str]:
+    """Return the namespaces that exist with the names of a platform's instances."""
+    return [instance.node for instance in layout.instances() if inode(instance.node)]
 
 
 def fabric_name(layout: Layout) -> str:

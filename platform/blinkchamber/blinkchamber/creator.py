@@ -1,0 +1,31 @@
+"""Records which job has created a platform, so that the job's clean-up removes no other."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+VARIABLE = "CHAOSBLINK_CREATOR"
+"""Names the job. With it, `up` accepts no existing platform, and `down` removes only one that this job has created."""
+_FILE = "creator"
+
+
+def current() -> str:
+    """Return the job that runs this command; empty for a user's own command."""
+    return os.environ.get(VARIABLE, "")
+
+
+def record(state: Path) -> None:
+    """Note the current job in a new platform's folder."""
+    if current():
+        (state / _FILE).write_text(current())
+    else:
+        (state / _FILE).unlink(missing_ok=True)
+
+
+def of(state: Path) -> str:
+    """Return the job that has created the platform with this folder; empty if none has."""
+    try:
+        return (state / _FILE).read_text()
+    except OSError:
+        return ""
