@@ -52,7 +52,7 @@ ifneq ($(CHART),)
 else ifeq ($(origin VALUES),command line)
 	$(error VALUES belong to your own chart: name it with CHART=FOLDER)
 else
-	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -qq -e kind -- --rounds $(or $(ROUNDS),2)
+	$(VENV)/bin/python -E scripts/split_kind_options.py $(TOX) run -qq -e kind -- --rounds $(or $(ROUNDS),2) $(WITH_ZITADEL) $(OPTIONS)
 endif
 
 test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
@@ -102,4 +102,4 @@ $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)
 
 clean: ## Remove what was built here (not the reports)
-	rm -rf $(VENV) .tox build *.egg-info
+	rm -rf .venv .tox build *.egg-info

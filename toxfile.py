@@ -6,6 +6,7 @@ import atexit
 import os
 import sys
 import tempfile
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -77,5 +78,6 @@ for name, value in uv_settings(pip_settings()).items():
     if name != "UV_DEFAULT_INDEX" or "UV_INDEX_URL" not in os.environ:
         os.environ.setdefault(name, value)
 
+os.environ["TOX_INVOCATION"] = uuid.uuid4().hex  # tox.ini marks the clusters that it creates with this
 os.environ[ENCODING] = sys.stdout.encoding  # tox has every program print UTF-8
 give_back_at_exit(Path(__file__).parent)  # what tox makes by sudo, its own files too

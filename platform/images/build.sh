@@ -27,7 +27,7 @@ done < <(grep -EH '^# Debian packages(, unpacked)?:' "$ROOT"/platform/chart/file
 ALL+=(vault backup-vault)
 # ZITADEL: the path of ZITADEL's program, for zitadel.program.
 [[ -z ${ZITADEL:-} ]] || ALL+=(zitadel)
-NAME=blinkchamber
+NAME=${CHAOSBLINK_PLATFORM:-blinkchamber}
 BUILD_ONLY=
 REGISTRY_FREE=
 ARCHIVE=

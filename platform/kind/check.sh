@@ -3,7 +3,8 @@
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
 
-NAME=blinkchamber
+NAME=${CHAOSBLINK_PLATFORM:-blinkchamber}
+NAMESPACE=cluster-check-$RANDOM
 while (($#)); do
   case $1 in
   --name) NAME=${2:?--name needs a name} && shift ;;
@@ -12,8 +13,9 @@ while (($#)); do
   shift
 done
 need_programs kubectl jq
+"$KIND_DIR/whose.sh" "$NAME" >/dev/null
 kube() { kubectl --context "kind-$NAME" "$@"; }
-check() { kube --namespace cluster-check "$@"; }
+check() { kube --namespace "$NAMESPACE" "$@"; }
 
 IMAGE=$(sed -n 's/^redis=//p' "$CACHE/images.env" 2>/dev/null) || true
 [[ -n $IMAGE ]] || refuse "no image to pull: platform/images/build.sh --name $NAME redis"
@@ -34,7 +36,7 @@ names_and_services() {
   local pod address
   for pod in $(check get pods --selector app=each --output name); do
     check exec "$pod" -- getent hosts kubernetes.default.svc.cluster.local
-    check exec "$pod" -- timeout 5 redis-cli -h each.cluster-check.svc.cluster.local ping | grep PONG
+    check exec "$pod" -- timeout 5 redis-cli -h "each.$NAMESPACE.svc.cluster.local" ping | grep PONG
     for address in $(addresses); do check exec "$pod" -- timeout 5 redis-cli -h "$address" ping | grep PONG; done
   done
 }
@@ -68,7 +70,8 @@ from_the_host() {
   done
 }
 
-trap 'kube delete namespace cluster-check --ignore-not-found >/dev/null' EXIT
+kube create namespace "$NAMESPACE" >/dev/null
+trap 'kube delete namespace "$NAMESPACE" --ignore-not-found >/dev/null' EXIT
 timed "nodes are ready" ready
 timed "every node pulls and runs an image" pulled
 timed "pods find names, Services and each other" names_and_services

@@ -1,11 +1,7 @@
 # The workloads of check.sh: a Redis on every node, whose image must be pulled, and one with a volume.
-apiVersion: v1
-kind: Namespace
-metadata: {name: cluster-check}
----
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {name: each, namespace: cluster-check}
+metadata: {name: each}
 spec:
   selector: {matchLabels: {app: each}}
   template:
@@ -22,14 +18,14 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: each, namespace: cluster-check}
+metadata: {name: each}
 spec:
   selector: {app: each}
   ports: [{port: 6379}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: volume, namespace: cluster-check}
+metadata: {name: volume}
 spec:
   serviceName: volume
   selector: {matchLabels: {app: volume}}

@@ -3,7 +3,7 @@
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
 
-NAME=blinkchamber MODE=auto BUILD_ONLY='' NODES_ONLY='' SIZE=platform IMAGES=()
+NAME=${CHAOSBLINK_PLATFORM:-blinkchamber} MODE=auto BUILD_ONLY='' NODES_ONLY='' DELETE='' SIZE=platform IMAGES=()
 NODES=(control-plane worker worker2 worker3)
 PROGRAMS=(kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl kubeadm etcd coredns
   local-path-provisioner metrics-server pause network-policies)
@@ -25,7 +25,7 @@ while (($#)); do
   case $1 in
   --name) NAME=${2:?--name needs a name} && shift ;;
   --stock | --registry-free) MODE=${1#--} ;;
-  --delete) exec "$KIND_DIR/delete.sh" --name "$NAME" ;;
+  --delete) DELETE=yes ;;
   --build-only) MODE=registry-free BUILD_ONLY=yes ;;
   --nodes-only) NODES_ONLY=yes ;;
   --one-node) NODES=(control-plane) ;;
@@ -41,7 +41,8 @@ while (($#)); do
   esac
   shift
 done
-[[ $NAME =~ ^[a-z][a-z0-9-]{0,30}$ ]] || refuse "a cluster's name is lower-case letters, digits and dashes: $NAME"
+check_name "$NAME"
+[[ -z $DELETE ]] || exec "$KIND_DIR/delete.sh" --name "$NAME"
 ((${#NODES[@]} > 1)) || SIZE=one-node
 
 has_node_image() { "$CONTAINERS" image inspect "$STOCK_NODE_IMAGE" >/dev/null 2>&1; }
@@ -134,17 +135,22 @@ write_definition() {
 
 # create_cluster IMAGE: after a failure, kind would remove the nodes with their logs.
 create_cluster() {
+  refuse_existing # again, because pulls and builds take minutes
   kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --image "$1" --wait 120s --retain && return
   local logs=$CACHE/logs/nodes
   [[ ! -d reports && -z ${CI:-} ]] || logs=$PWD/reports/errors/nodes
   rm -rf "$logs"
+  refuse_foreign
   within 120 kind export logs --name "$NAME" "$logs" >/dev/null 2>&1 || true
   kind delete cluster --name "$NAME"
   echo "the nodes' logs are in $logs"
   return 1
 }
 
+refuse_foreign() { "$KIND_DIR/whose.sh" "$NAME" >/dev/null || exit; }
+
 refuse_existing() {
+  refuse_foreign
   if kind get clusters 2>/dev/null | grep -qx "$NAME"; then
     refuse "cluster $NAME exists: remove it with scripts/delete-kind-cluster.sh --name $NAME"
   fi
@@ -219,6 +225,7 @@ registry_free() {
   refuse_existing
   parts
   "$KIND_DIR/../images/build.sh" --build-only --registry-free "${IMAGES[@]}"
+  refuse_existing # before its stores are replaced
   timed "node stores" "$KIND_DIR/node-stores.sh" "$NAME" "${NODES[@]}"
   network_up
   write_definition
@@ -261,10 +268,25 @@ favour_proxy() {
   kubectl --context "kind-$NAME" --namespace kube-system set resources daemonset kube-proxy --requests cpu=100m
 }
 
+# kindnet checks every new connection against the policies. The stock image limits it to 100m of CPU and 50 MiB, so
+# connections stall for up to a minute. Later releases of kind have no limits.
+lift_kindnet_limits() {
+  local system=(kubectl --context "kind-$NAME" --namespace kube-system) found
+  found=$("${system[@]}" get daemonset kindnet --ignore-not-found --output name)
+  [[ -n $found ]] || return 0 # CHAOSBLINK_NODE_IMAGE may have another network
+  "${system[@]}" patch daemonset kindnet --patch '
+spec:
+  updateStrategy: {rollingUpdate: {maxUnavailable: 100%}}
+  template: {spec: {containers: [{name: kindnet-cni, resources: {limits: null}}]}}'
+  "${system[@]}" rollout status daemonset kindnet --timeout=120s
+}
+
+[[ -n $BUILD_ONLY ]] || refuse_foreign
 choose_mode
 check_needs
 say "cluster $NAME, $MODE"
 "${MODE//-/_}"
+[[ $MODE != stock ]] || timed "no limits for kindnet" lift_kindnet_limits
 timed "metrics-server" metrics_server
 ((${#NODES[@]} == 1)) || timed "names on every node" names_on_every_node
 timed "CPU for kube-proxy" favour_proxy

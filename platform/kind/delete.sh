@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Deletes a kind cluster made by create.sh, and a registry-free one's network, registry and kernel settings.
+# It refuses any other cluster.
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
 
-NAME=blinkchamber
+NAME=${CHAOSBLINK_PLATFORM:-blinkchamber}
 while (($#)); do
   case $1 in
   --name) NAME=${2:?--name needs a name} && shift ;;
@@ -20,11 +21,18 @@ restore_limits() {
   rm "$CACHE/inotify.conf"
 }
 
+if ! found=$("$KIND_DIR/whose.sh" "$NAME" 2>&1); then
+  [[ $found == *shadowed$'\n'* ]] || refuse "${found##*$'\n'}"
+  export KUBECONFIG=$CACHE/no-kubeconfig # kind would remove the other cluster's entry
+fi
+
 stock_engine "$NAME" || CONTAINERS=''
 has kind || { restore_limits && say "kind is not installed, so there is no cluster $NAME" && exit; }
 
 if [[ ! -d $CACHE/nodes/$NAME ]]; then # not a registry-free one
-  timed "delete cluster $NAME" kind delete cluster --name "$NAME"
+  [[ -n $CONTAINERS || ! -e $CACHE/$NAME.yaml ]] || { engine_obstacle && refuse "${OBSTACLES%?}"; }
+  # Without our engine, kind would choose one that whose.sh has not asked.
+  [[ -z $CONTAINERS ]] || timed "delete cluster $NAME" kind delete cluster --name "$NAME"
   rm -f "$CACHE/$NAME.yaml"
   restore_limits
   exit

@@ -19,6 +19,8 @@ remove_tables() {
   local table others
   for table in "$@"; do
     others=$(iptables-save --table "$table" | grep '^-A' | grep -v NETAVARK) || true
+    # Another podman's network has chains of the same names, but other addresses.
+    others+=$(iptables-save --table "$table" | grep -E '^-A (POSTROUTING|NETAVARK_FORWARD) -s ' | grep -vF " ${ALL%0.0/*}") || true
     if [[ -z $others ]]; then
       nft delete table ip "$table" 2>/dev/null || true
     fi

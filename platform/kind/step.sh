@@ -21,6 +21,8 @@ refuse() {
   exit 2
 }
 
+check_name() { [[ $1 =~ ^[a-z][a-z0-9-]{0,30}$ ]] || refuse "a cluster's name is lower-case letters, digits and dashes: $1"; }
+
 need_programs() {
   local missing=() program
   for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done

@@ -169,7 +169,7 @@ def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     deployed = SimpleNamespace(chosen_values=dict, upgrade=lambda chosen, _: upgrades.append(chosen))
     monkeypatch.setattr(release, "Release", lambda *_: deployed)
     monkeypatch.setattr(release, "here", lambda: Machine(cores, 24))
-    done = CliRunner().invoke(deploy.main, ["fit", *options])
+    done = CliRunner().invoke(deploy.main, ["fit", "--context=kind-blinkchamber", *options])
     assert done.exit_code == 0, done.output
     assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
     assert (f"removing {', '.join(removed)}" in done.output) == bool(removed)

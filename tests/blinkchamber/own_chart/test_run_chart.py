@@ -117,6 +117,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
     monkeypatch.setattr(cluster_life, "_script", made.script)
+    monkeypatch.setattr(cluster_life, "whose", lambda *_: "ours")
     monkeypatch.setattr(images, "kept", lambda: tmp_path)
     monkeypatch.setattr(cluster.Kind, "kubectl", lambda _, verb, *__: verb == "apply" and made.step(verb))
     monkeypatch.setattr(helm, "run", lambda verb, *_, **__: made.step(verb))

@@ -244,6 +244,7 @@ def test_nothing_of_a_kind_cluster_stays_on_this_machine(monkeypatch: pytest.Mon
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     monkeypatch.setenv("CHAOSBLINK_TARGET", "kind")
     monkeypatch.setattr(cluster_life, "_script", lambda *_words: None)
+    monkeypatch.setattr(cluster_life, "whose", lambda *_: "ours")
     for kept in ("cluster-kind-x/secrets", "nodes-x/faults", "cluster-kind-other", "x"):
         (tmp_path / kept).mkdir(parents=True)
     cluster_life.Cluster("x", "kind").down()
@@ -257,6 +258,7 @@ def scripts(cluster: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> li
     cluster.objects[SYSTEM] = {"metadata": {"uid": "1"}}
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(cluster_life, "_script", lambda path, *_words: ran.append(path))
+    monkeypatch.setattr(cluster_life.Cluster, "_refuse_foreign", lambda *_: None)
     return ran
 
 

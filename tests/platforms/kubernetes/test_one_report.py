@@ -90,7 +90,7 @@ def test_only_a_step_whose_result_the_run_includes_may_fail(environment):
     settings.read(ROOT / "tox.ini")
     own, commands = settings[f"testenv:{environment}"], settings["testenv:kind"]["commands"]
     assert "ignore_errors" not in own, "a failed deployment must end it"
-    assert own["commands_post"] in ("chaosblink down --target kind", "{[testenv:kind]commands_post}")
+    assert own["commands_post"].endswith((":chaosblink down --target kind}", "{[testenv:kind]commands_post}"))
     forgiven = re.findall(r'^- .*" (?:chaosblink )?(\w+)', commands, re.MULTILINE)
     assert forgiven == re.findall(r"--include (\w+)", commands) == ["conformance", "procedures"]
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
 import click
 
 from blinkchamber.cli.options import values_options
-from blinkchamber.cluster.chart_names import is_kind, kept_images
+from blinkchamber.cluster.chart_names import PREFIX, cluster_of, is_kind, kept_images
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import CommandLine
 from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
@@ -23,7 +24,24 @@ DEFAULT_CONTEXT = "kind-blinkchamber"
 clear_errors = clear_errors_of("deploy-umbrella", "`status` shows what is left")
 
 
-context_option = click.option("--context", default=DEFAULT_CONTEXT, show_default=True, help="Which cluster.")
+def _context(_command: click.Context, _option: click.Parameter, given: str | None) -> str:
+    """Return the given context, or else that of our kind cluster; PlatformError if another cluster has its name."""
+    from blinkchamber.cluster.cluster_life import whose
+
+    if given is not None:
+        return given
+    name = os.environ.get("CHAOSBLINK_PLATFORM") or cluster_of(DEFAULT_CONTEXT)
+    try:
+        whose(name)
+    except PlatformError as error:
+        why = str(error).partition(": choose another name")[0]
+        raise PlatformError(f"{why}; to use it all the same, add --context {PREFIX}{name}") from None
+    return PREFIX + name
+
+
+context_option = click.option(
+    "--context", callback=_context, help=f"Which cluster [default: {DEFAULT_CONTEXT}, if BlinkChaos created it]."
+)
 images_option = click.option(
     "--images", type=click.Path(path_type=Path), help="File with a name=repository:tag line per image."
 )

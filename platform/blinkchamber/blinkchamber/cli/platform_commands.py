@@ -10,9 +10,10 @@ import sys
 
 import click
 
+from blinkchamber import creator
 from blinkchamber.cli.options import instance_argument, name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
-from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held
+from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held, state_of
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress
 from chaosblink.locations import PLATFORM
@@ -32,7 +33,7 @@ from chaosblink.platforms.holding import holding
 @click.option(
     "--replace-unreachable",
     is_flag=True,
-    help="First remove a kind cluster that no longer answers, as after a reboot. Its data is lost.",
+    help="First remove our kind cluster if it no longer answers, as after a reboot. Its data is lost.",
 )
 @click.option("--all-parts", is_flag=True, help="Deploy every optional part that fits the memory, even on few cores.")
 @values_options
@@ -95,7 +96,11 @@ def down(name: str) -> None:
     from blinkchamber.cluster import cluster_life
     from blinkchamber.local.bring_up import down as remove
 
-    if cluster := cluster_life.of(name):
+    cluster = cluster_life.of(name)
+    if creator.current() not in ("", creator.of(cluster.state if cluster else state_of(name))):
+        click.echo(f"nothing is removed, because this job has created no platform {name}")
+        return
+    if cluster:
         cluster.down()
     else:
         refuse_while_held(own_state(name))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import os
 import shutil
+import subprocess
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -12,7 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import click
+import filelock
 
+from blinkchamber import creator
 from blinkchamber.cluster import values
 from blinkchamber.cluster._children import run_to_end
 from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
@@ -22,7 +25,7 @@ from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
 from blinkchamber.node_driver.nodes import state_name
 from chaosblink.interrupts import undisturbed
-from chaosblink.platforms import TARGET, PlatformError
+from chaosblink.platforms import CONTEXT, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
 from chaosblink.runs import run_folder
@@ -47,6 +50,11 @@ class Cluster:
     name: str
     kind: str
 
+    @property
+    def state(self) -> Path:
+        """The folder with this machine's files about a kind cluster."""
+        return state_of(f"kind-{self.name}")
+
     def up(self, overrides: tuple[str, ...], progress: Progress) -> None:
         """Create a kind cluster with images, release and agents; return when every component is redundant."""
         if self.kind != KIND:
@@ -54,35 +62,53 @@ class Cluster:
                 "only kind clusters are made here; on your own cluster: "
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
-        if not self._exists():
-            from blinkchamber.cluster import images
-
-            chosen = images.variables(context_of(self.name), overrides, progress)
-            overrides = (*overrides, f"vault.product={'vault' if chosen['HASHICORP_VAULT'] else 'openbao'}")
-            # the cluster's own pods start meanwhile
-            _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
-            progress(f"cluster kind-{self.name} is there")
-            _script("../platform/images/build.sh", "--name", self.name, **chosen)
+        self._refuse_foreign()
+        if not self._exists() or creator.current():
+            overrides = self._create(overrides, progress)
         _deploy(connect(self.name), command_options(self.name), overrides, progress)
         if self.carry_out(["status", "--within", str(REDUNDANT_WITHIN_S)]):
             left = "`chaosblink status --target kind`"
             raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {left}")
 
+    def _create(self, overrides: tuple[str, ...], progress: Progress) -> tuple[str, ...]:
+        """Create the cluster with its images, and return the values that fit them; PlatformError if it exists."""
+        from blinkchamber.cluster import images
+
+        self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        try:
+            with filelock.FileLock(self.state / "creating.lock", timeout=0):
+                if whose(self.name) != "none":
+                    raise PlatformError(
+                        f"cluster {self.name} exists, and this needs a new one: remove it with `chaosblink down "
+                        f"--target kind --name {self.name}`, or choose another name: `export CHAOSBLINK_PLATFORM=NAME`"
+                    )
+                creator.record(self.state)
+                chosen = images.variables(context_of(self.name), overrides, progress)
+                # the cluster's own pods start meanwhile
+                _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
+        except filelock.Timeout:
+            raise PlatformError(f"another command is creating cluster {self.name}: wait until it has ended") from None
+        progress(f"cluster kind-{self.name} is there")
+        _script("../platform/images/build.sh", "--name", self.name, **chosen)
+        return (*overrides, f"vault.product={'vault' if chosen['HASHICORP_VAULT'] else 'openbao'}")
+
     def down(self) -> None:
-        """Remove the kind cluster, and this machine's files about it."""
+        """Remove the kind cluster, and this machine's files about it; PlatformError if another program made it."""
         if self.kind != KIND:
             raise PlatformError(
                 "only kind clusters are removed here; on your own cluster: "
                 f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
             )
+        self._refuse_foreign("shadowed")
         _script("delete-kind-cluster.sh", "--name", self.name)
-        for kept in (state_of(f"kind-{self.name}"), state_root() / state_name(self.name)):
+        for kept in (self.state, state_root() / state_name(self.name)):
             shutil.rmtree(kept, ignore_errors=True)
 
     def remove_if_unreachable(self, progress: Progress) -> None:
-        """Remove a kind cluster whose API does not answer; any other cluster stays as it is."""
-        if self.kind != KIND:
+        """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
+        if self.kind != KIND or (creator.current() and not creator.of(self.state)):
             return
+        self._refuse_foreign()
         try:
             self._exists()
         except Later:
@@ -113,6 +139,8 @@ class Cluster:
         if is_new:
             self.up(overrides, progress)
         elif overrides:
+            if self.kind == KIND:
+                self._refuse_foreign()
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
             api = self._opened()
@@ -151,6 +179,12 @@ class Cluster:
         guard(api)
         return api
 
+    def _refuse_foreign(self, *accepted: str) -> None:
+        """Raise PlatformError if the kind cluster's name, or the selected context, leads to another cluster."""
+        if (context := os.environ.get(CONTEXT, "")) not in ("", f"kind-{self.name}"):
+            raise PlatformError(f"--target kind means the context kind-{self.name}, not {context}: leave out --context")
+        whose(self.name, *accepted)
+
     def _exists(self) -> bool:
         try:
             connect(self.name).uid()
@@ -182,6 +216,15 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         agents = beside.submit(allow, api, values.suite_image(wanted), options, "", progress)
         release.install(wanted)
         agents.result()
+
+
+def whose(name: str, *accepted: str) -> str:
+    """Return `ours` or `none` for a kind cluster's name, or an `accepted` answer of whose.sh; else PlatformError."""
+    command = [str(SCRIPTS / "../platform/kind/whose.sh"), name]
+    done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if done.returncode and done.stdout.strip() not in accepted:
+        raise PlatformError(done.stderr.strip().rpartition("\n")[2] or f"the engine cannot list the nodes of {name}")
+    return done.stdout.strip()
 
 
 def _script(path: str, *arguments: str, **variables: str) -> None:
