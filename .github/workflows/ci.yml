@@ -20,7 +20,7 @@ jobs:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make procps python3-venv
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v3 # it downloads Helm
+      - uses: mamba-org/setup-micromamba@v3 # it downloads Helm and the other Pythons
       - run: .ci/run tests
       - uses: actions/upload-artifact@v7
         if: failure()

@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Tests the other Pythons that docs/tested.md names. The rest of CI runs on the oldest, Debian 12's.
+#
+#   other-pythons.sh check    `make check` without lint and types; it includes the agents' TLS handshake
+#   other-pythons.sh round    one real round on a small local platform; needs root or sudo
+#
+# Needs micromamba. All that it makes is gone at the end, except reports and the caches of micromamba, pip and uv.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# Ubuntu 24.04's, which compiles some comprehensions wrongly, and the newest.
+VERSIONS=(3.12.3 3.15)
+
+case $* in
+check)
+  export CHAOSBLINK_NO_SKIPS=tests/injection/test_handshake.py
+  goal=(check OPTIONS=--ignore=tests/project/test_lint.py)
+  ;;
+round)
+  # `make test` judges the times.
+  options="--name other-python --experiment postgresql-primary-kill --confirm --slow-machine"
+  options+=" --set monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
+  goal=(chaos ROUNDS=1 "OPTIONS=$options")
+  ;;
+*) echo "usage: .ci/other-pythons.sh check | round" >&2 && exit 2 ;;
+esac
+command -v micromamba >/dev/null || { echo "other-pythons.sh: put micromamba on PATH" >&2 && exit 2; }
+
+folder=$(mktemp --directory)
+trap 'rm -rf "$folder"' EXIT
+chmod 755 "$folder" # some servers run as other users
+if [[ $1 == check ]]; then
+  # Keep bytecode out of the checkout, which .ci/run copies meanwhile.
+  export TOX_OVERRIDE=testenv:check.set_env+=PYTHONPYCACHEPREFIX=$folder/bytecode
+fi
+
+for version in "${VERSIONS[@]}"; do
+  echo "other-pythons.sh: $1 on Python $version"
+  own=$folder/$version
+  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$own/python" "python=$version"
+  TOX_WORK_DIR=$own/tox make PYTHON="$own/python/bin/python" VENV="$own/venv" "${goal[@]}"
+  # Fail if tox has chosen another Python.
+  "$own/tox/${goal[0]}/bin/python" --version | grep --fixed-strings "Python $version"
+done
