@@ -13,6 +13,8 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
+from chaosblink.redaction import without_known
+
 Outcome = Literal["ok", "fail", "unknown"]
 
 
@@ -274,7 +276,7 @@ def write_lines(path: Path, records: Iterable[Any]) -> None:
     """Append records (dataclasses of this module) as JSON lines."""
     with path.open("a", encoding="utf-8") as lines:
         for record in records:
-            lines.write(to_line(record))
+            lines.write(without_known(to_line(record)))
 
 
 def to_line(record: Any) -> str:

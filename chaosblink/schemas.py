@@ -9,6 +9,8 @@ from difflib import get_close_matches
 from functools import cache
 from typing import Any
 
+from chaosblink.redaction import LEFT_OUT, is_ordinary, redacted_values
+
 Schema = dict[str, Any]
 NEAR = 0.7
 """The minimum similarity (difflib's ratio, 0 to 1) between a misspelt name and the intended one."""
@@ -18,10 +20,14 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
     """Yield what is wrong with the content, as in `edge.replicaCount="three": it takes a whole number from 1 to 9`.
 
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
-    missing.
+    missing. A refused value is quoted only if it is ordinary, because it may be a secret in the wrong place.
     """
     for error in _validator()(schema).iter_errors(content):
         place = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
+        written = json.dumps(error.instance, ensure_ascii=False, default=str)
+        message = " ".join(error.message.split())
+        if not is_ordinary(written) or redacted_values(error.instance, f".{place}") != error.instance:
+            written, message = LEFT_OUT, " ".join(error.message.replace(repr(error.instance), "it").split())
         if error.validator == "additionalProperties":
             yield f"there is no {place}{did_you_mean(place, list(keys(schema, schema)))}"
         elif error.validator == "required":
@@ -29,10 +35,9 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
                 yield f"{place}: {error.message}" if place else error.message
         elif place:
             right = error.schema.get("description")
-            written = json.dumps(error.instance, ensure_ascii=False, default=str)
-            yield f"{place}={written}: {f'it takes {right}' if right else ' '.join(error.message.split())}"
+            yield f"{place}={written}: {f'it takes {right}' if right else message}"
         else:
-            yield " ".join(error.message.split())
+            yield message
 
 
 @cache

@@ -1,4 +1,4 @@
-"""Lets this process read and write UTF-8 in any locale, and print on any terminal, briefly or in detail."""
+"""Lets this process read and write UTF-8 in any locale, and print on any terminal without secrets."""
 
 from __future__ import annotations
 
@@ -8,9 +8,11 @@ import io
 import locale
 import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 
 from chaosblink.environment import LANGUAGE
+from chaosblink.redaction import without_known
 
 SPELLED = {"\N{CHECK MARK}": "ok", "\N{BALLOT X}": "no", "\N{EN DASH}": "-", "\N{HORIZONTAL ELLIPSIS}": "..."}
 """Replacements for characters that a terminal's encoding lacks; others become a question mark."""
@@ -54,6 +56,24 @@ def use_utf8() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(encoding=encoding or stream.encoding, errors="spelled")
+
+
+def hide_secrets() -> None:
+    """Remove the registered secrets from all that this process prints from now on.
+
+    The filter is on the streams' buffers, because click wraps a buffer anew if its stream is not UTF-8.
+    """
+    for stream in (sys.stdout, sys.stderr):
+        if (buffer := getattr(stream, "buffer", None)) and not isinstance(buffer.write, partial):
+            buffer.write = partial(_write_without_secrets, buffer.write)
+
+
+def _write_without_secrets(write: Callable[[bytes], int], data: bytes) -> int:
+    text = str(data, "utf-8", "surrogateescape")
+    if (shown := without_known(text)) == text:
+        return write(data)
+    write(shown.encode("utf-8", "surrogateescape"))
+    return len(data)
 
 
 def _spelled(error: UnicodeError) -> tuple[str, int]:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
+from chaosblink.redaction import without_known
 
 FORMAT = 1
 """The format version of stored JSON: run.json (for the run's whole folder), knee.json, platform.json, the journal."""
@@ -70,10 +71,10 @@ REMEDIES = {
 
 
 def write_text(path: Path, text: str) -> None:
-    """Write a whole file, or leave the old one as it is; FileError with the cause and the next step."""
+    """Write a whole file without secrets, or leave the old one as it is; FileError with the cause and next step."""
     part = path.with_name(f".{os.getpid()}.part")
     try:
-        part.write_text(text, encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
+        part.write_text(without_known(text), encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
         part.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):

@@ -11,6 +11,7 @@ from typing import IO, Any, cast
 
 import yaml
 
+from chaosblink.redaction import is_ordinary
 from chaosblink.scalars import Written
 from chaosblink.text_files import FileError, read_text
 
@@ -20,6 +21,7 @@ _DEEPEST = 100
 """How many lists and mappings may be inside each other, with those that aliases stand for."""
 _FASTEST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """libyaml's loader if available, which is ten times as fast as PyYAML's own."""
+_SPECIAL = "YAML takes a text that begins with !, & or * for a tag, an anchor or an alias; put text in quotes"
 
 
 class _TooLargeError(yaml.MarkedYAMLError):
@@ -79,7 +81,9 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
         return "it begins with a tab, and YAML wants spaces"
     if any(re.search(r"(^|[:-])\s*\u00a0", each) for each in lines):
         return "this line or one above has a no-break space (copied from a web page?); YAML needs a plain one"
-    return " ".join(filter(None, (error.context, error.problem)))
+    if re.search("tag|alias|anchor", said := " ".join(filter(None, (error.context, error.problem)))):
+        return _SPECIAL if "'" in said else said  # it quotes the text, which may be a password
+    return said
 
 
 @dataclass
@@ -139,8 +143,10 @@ class _EachKeyOnce(_Limited):
         """Name the line of a text that only looks like a date or a number, such as 2020-13-45."""
         try:
             return super().construct_object(node, deep)
-        except ValueError as error:
-            raise yaml.MarkedYAMLError(problem=f"{error}; put text in quotes", problem_mark=node.start_mark) from None
+        except (ValueError, KeyError, AttributeError) as error:
+            is_safe = isinstance(error, ValueError) and is_ordinary(str(node.value))
+            problem = f"{error if is_safe else 'the value is not valid'}; put text in quotes"
+            raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from None
 
 
 class _Decimal(_EachKeyOnce):

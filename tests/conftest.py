@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink import redaction
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.terminal import ENCODING
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
@@ -35,6 +36,13 @@ def strict_tls():
     yield
     for laxer in (BY_ADDRESS, UNVERIFIED):
         os.environ.pop(laxer, None)
+
+
+@pytest.fixture(autouse=True)
+def no_secrets_of_other_tests():
+    """A process keeps the secrets that it has read, and would cut them out of a later test's output."""
+    yield
+    redaction.forget()
 
 
 @pytest.fixture(scope="session")

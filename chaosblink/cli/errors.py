@@ -20,7 +20,7 @@ from typing import Any, NoReturn
 
 import click
 
-from chaosblink import __version__
+from chaosblink import __version__, redaction, terminal
 from chaosblink.cli.options import BAD_INPUT, clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
@@ -50,7 +50,9 @@ class CommandLine(click.Group):
         return self._guard(super().invoke)(ctx)
 
     def main(self, *arguments: Any, **options: Any) -> Any:
-        """Run the command line, as click does."""
+        """Run the command line, as click does, and print no secret."""
+        redaction.learn_from_caller(sys.argv[1:])
+        terminal.hide_secrets()
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
             signal.signal(signal.SIGHUP, _hang_up)
         threading.excepthook = lambda failed: _tell(failed.exc_value, self.advisable())

@@ -7,7 +7,7 @@ import os
 import secrets
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
@@ -20,6 +20,8 @@ from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.history import Event, write_lines
 from chaosblink.platforms import processes
 from chaosblink.platforms.interface import Platform
+from chaosblink.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
+from chaosblink.state import write_private
 
 ROUND = "CHAOSBLINK_ROUND"
 GO = "CHAOSBLINK_GO"
@@ -43,6 +45,7 @@ def mark(kind: str, data: dict[str, Any], at: int | None = None) -> None:
 Status = Literal["planned", "injected", "reverted", "failed"]
 LOCK_S = 120.0
 """Longer than any injection or revert takes; if a lock is held longer, its holder hangs."""
+_PRIVATE = ".private"
 
 
 class Journaled(Protocol):
@@ -152,11 +155,35 @@ def path(target: Journaled, identity: str) -> Path:
 
 
 def save(place: Path, entry: Entry) -> None:
-    """Replace the entry's file in one step; on disk (file and directory) when this returns."""
-    draft = place.with_suffix(".draft")
-    with draft.open("w", encoding="utf-8") as file:
-        json.dump(asdict(entry), file, indent=1)
-        file.flush()
+    """Replace the entry's file in one step; on disk (file and directory) when this returns.
+
+    The file has no command and no secret. A private file beside it has those, for as long as the fault is open.
+    """
+    content, private = asdict(entry), place.with_suffix(_PRIVATE)
+    shown = content | {
+        "arguments": redacted_values(entry.arguments),
+        "victims": [each | {"place": _without_commands(each["place"])} for each in content["victims"]],
+    }
+    hidden = {key: content[key] for key in shown if shown[key] != content[key]}
+    if hidden and entry.open:
+        _replace(private, json.dumps(hidden))
+    said = {key: json.loads(without_known(json.dumps(content[key]))) for key in ("why", "proof")}
+    _replace(place, json.dumps(shown | said, indent=1))
+    if not entry.open:
+        private.unlink(missing_ok=True)
+
+
+def _without_commands(place: dict[str, Any]) -> dict[str, Any]:
+    """Return a victim's place without the commands of its entry in the platform file."""
+    entry = place.get("entry", {})
+    commands = dict.fromkeys(entry.keys() & COMMANDS, LEFT_OUT)
+    return place | {"entry": redacted_values(entry) | commands} if entry else place
+
+
+def _replace(place: Path, text: str) -> None:
+    """Replace a file with one that only this user can read, and wait until it is on disk."""
+    write_private(draft := place.with_suffix(".draft"), text.encode())
+    with draft.open("rb") as file:
         os.fsync(file.fileno())
     draft.replace(place)
     directory = os.open(place.parent, os.O_RDONLY)
@@ -171,6 +198,8 @@ def load(place: Path) -> Entry:
     try:
         content = json.loads(place.read_text(encoding="utf-8"))
         text_files.check_format(content, Path(place.name))
+        with suppress(FileNotFoundError):  # the fault is closed, has no secrets, or is from an earlier release
+            content |= json.loads(place.with_suffix(_PRIVATE).read_text(encoding="utf-8"))
         content["victims"] = [victim_of(victim) for victim in content["victims"]]
         return Entry(**content)
     except (OSError, ValueError, TypeError, KeyError) as error:

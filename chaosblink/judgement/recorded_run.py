@@ -12,6 +12,7 @@ from chaosblink import plugins, text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import rounds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.redaction import redacted_values
 
 RUN, PLAN = "run.json", "plan.json"
 SHARDS = "shards"
@@ -150,7 +151,7 @@ def _facts(folder: Path, problems: dict[str, str]) -> dict[str, Any]:
     text_files.check_format(facts, folder / RUN)
     for platform in plugins.every("promises").values():  # a plug-in may fill in facts that its earlier releases lack
         facts = getattr(platform, "completed", dict)(facts)
-    return facts
+    return facts | {key: redacted_values(facts[key]) for key in ("values",) if key in facts}  # 0.7.0 stored secrets
 
 
 def _plan(folder: Path, problems: dict[str, str]) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components
+from chaosblink import components, redaction
 from chaosblink.components.entry import Entry, Values
 from chaosblink.components.other_servers import is_other
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, Service, Services, entrances
@@ -78,6 +78,12 @@ class Part:
         return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
 
     @property
+    def names(self) -> list[str]:
+        """The names by which a run's records refer to its servers and their data."""
+        settings = (str(self.written.get(key, "")) for key in self.entry.settings)
+        return [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector, *settings]
+
+    @property
     def entrances(self) -> list[tuple[str, int]]:
         """Outside a cluster, each host of `service` with its port."""
         return entrances(self.service)
@@ -119,6 +125,8 @@ class Parts(dict[str, Part]):
         for kind, entry in server_keys.entries(content).items():
             known = {key: value for key, value in entry.items() if key in Part.__dataclass_fields__}
             self[kind] = Part(kind, **known, written=entry)
+        redaction.learn_values(content)
+        redaction.keep_names(name for part in self.values() for name in part.names)
 
     @property
     def in_cluster(self) -> bool:

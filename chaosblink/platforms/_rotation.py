@@ -17,7 +17,7 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components
+from chaosblink import components, redaction
 from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms import urls
 from chaosblink.state import write_private
@@ -37,6 +37,8 @@ def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str
     """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none."""
     if not (latest := cleaned(_latest(copy))) or latest == refused:
         return ""
+    if not copy.endswith(_USER):
+        redaction.remember(latest)
     with suppress(OSError):  # the run has ended, and removed its secrets
         _replace(copy, latest)
     return latest

@@ -3,19 +3,27 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable
-from dataclasses import asdict
+from contextlib import suppress
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from chaosblink import redaction
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.history import OWN_PATH
+from chaosblink.history import OWN_PATH, READ_BACK
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import Target, logs, path_keys, platform_file
 from chaosblink.platforms.platform_file import Part, Parts
+from chaosblink.state import write_private
 
 SUMMARY = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
+_SECRET = re.compile(rf"{redaction.NAMED}|_input")
+"""Matches the names of an account's secrets."""
+_MAY_HOLD_SECRETS = (*redaction.COMMANDS, READ_BACK, path_keys.LOGIN)
+"""The settings of a service that are free text, and that are read with `Service.value`."""
 
 
 class FileTarget(Target):
@@ -60,7 +68,16 @@ class FileTarget(Target):
             found[OWN_PATH + name] = path_keys.service_of(
                 name, path, self._header_secret, self._private, self._directory
             )
-        return {name: asdict(service) for name, service in found.items()}
+        _remember_secrets(found)
+        return {name: asdict(self._without_secrets(name, service)) for name, service in found.items()}
+
+    def _without_secrets(self, name: str, service: Service) -> Service:
+        """Move each setting that holds a secret to a private file, because a run's folder records the settings."""
+        shown, files = redaction.redacted_values(service.settings), dict(service.files)
+        for key in (each for each in _MAY_HOLD_SECRETS if shown.get(each) != service.settings.get(each)):
+            write_private(file := self._private / f"{name.replace('/', '-')}-{key}", service.settings[key].encode())
+            service, files[key] = replace(service, settings=service.settings | {key: shown[key]}), str(file)
+        return replace(service, files=files)
 
     def _header_secret(self, key: str, source: str) -> str:
         """Return the secret in a header of a path; `key` names that header in a PlatformError."""
@@ -72,4 +89,14 @@ class FileTarget(Target):
         for laxer in (BY_ADDRESS, UNVERIFIED):  # this process may have opened another platform before
             os.environ.pop(laxer, None)
         os.environ.update(platform_file.environment(found))
+        _remember_secrets(found)
         return found
+
+
+def _remember_secrets(services: Services) -> None:
+    """Keep the accounts' secrets out of this process's output. Their users and databases are no secrets."""
+    for service in services.values():
+        for name in filter(_SECRET.search, service.files):
+            with suppress(OSError):  # the run has ended, and removed its accounts
+                for line in service.value(name).splitlines():
+                    redaction.remember(line)

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components, scalars, schemas, yaml_files
+from chaosblink import components, redaction, scalars, schemas, yaml_files
 from chaosblink.components.conformance import RULES_OFF
 from chaosblink.components.entry import TLS
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
@@ -67,11 +67,15 @@ def read(path: Path, only_read: bool = False) -> Parts:
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
     content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(path, written=True)))
+    redaction.learn_values(content)
     plain = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema says what these take
     entries = [each for name, each in content.items() if name not in plain] if isinstance(content, dict) else []
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
-    return _checked(*_without_urls(content, path), path, only_read)
+    try:
+        return _checked(*_without_urls(content, path), path, only_read)
+    except FileError as error:
+        raise FileError(f"{path}: {redaction.without_unusual(str(error).removeprefix(f'{path}: '), content)}") from None
 
 
 def _checked(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:

@@ -16,6 +16,7 @@ from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallC
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.coverage import _end_of
 from chaosblink.platforms import Target
+from chaosblink.redaction import without_known
 
 
 def states(target: Target) -> dict[str, object]:
@@ -70,9 +71,19 @@ def write_events(folders: Collection[Path]) -> None:
                 (folder / WALL_EVENTS).write_text(lines, encoding="utf-8")
 
 
+def remove_secrets(files: Iterable[Path]) -> None:
+    """Remove the registered secrets from files that other programs have written, such as the Chaos Toolkit."""
+    for file in (each for each in files if each.suffix in (".json", ".jsonl", ".log", ".csv", ".txt")):
+        with suppress(OSError):
+            text = file.read_bytes().decode(errors="surrogateescape")
+            if (kept := without_known(text)) != text:
+                file.write_bytes(kept.encode(errors="surrogateescape"))
+
+
 def _note_lengths(folders: Collection[Path]) -> None:
     """Add the length and the end of each recording to round.json, so that a file that loses its end is noticed."""
     for folder in folders:
+        remove_secrets(folder.rglob("*"))  # first, because it changes the lengths
         with suppress(OSError, ValueError):
             ends = {file.name: _end_of(file) for file in sorted(folder.glob("*.jsonl"))}
             facts = text_files.read_json(folder / "round.json") | {"ends": ends}

@@ -15,6 +15,7 @@ from typing import Any
 from chaosblink.clients import stores
 from chaosblink.clients.spec import Spec
 from chaosblink.platforms import Target
+from chaosblink.redaction import redacted_values
 
 FOLDER = "scratch"
 PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh", "endpoint")
@@ -48,7 +49,7 @@ class Note:
 def notes_of(target: Target, spec: Spec) -> list[Note]:
     """Return a note for each store from which these clients' data must be removed."""
     paths = [each.path for each in spec.paths]
-    notes = [Note(store, spec.run, paths, target.settings) for store in stores.written_to(spec)]
+    notes = [Note(store, spec.run, paths, redacted_values(target.settings)) for store in stores.written_to(spec)]
     return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
 
 

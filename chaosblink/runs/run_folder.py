@@ -27,6 +27,8 @@ from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
+from chaosblink.redaction import redacted, redacted_values
+from chaosblink.runs import evidence
 from chaosblink.state import nearest, unwritable
 from chaosblink.version import commit
 
@@ -132,7 +134,7 @@ def create(
         "records": [name for name in ADDED if name not in (CACHE_USE, FORM_LOGINS)],
         "options": options,
         "seed": options["seed"],
-        "values": target.settings,
+        "values": redacted_values(target.settings),
         "versions": {},
         "stand_ins": {},
         "words": {},
@@ -140,7 +142,7 @@ def create(
         **target.facts(),
     }
     content["versions"] = versions or content["versions"]
-    (run / "run.json").write_text(json.dumps(content | (facts or {}), indent=1))
+    text_files.write_text(run / "run.json", json.dumps(content | (facts or {}), indent=1))
     return run
 
 
@@ -154,6 +156,7 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
         context.meta.setdefault(_FIRST_RUN, folder)
     page = folder / "index.html"
     if is_new := not page.exists():
+        evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")  # rounds do their own
         page = publish(folder, earlier)
     if os.environ.get(SUMMARY_FOLLOWS):
         return
@@ -176,7 +179,8 @@ def _command(arguments: list[str]) -> str:
     words = [program.parent.name if program.name == "__main__.py" else program.name]
     for before, word in itertools.pairwise(arguments):
         secret = before == "--var" or word.startswith("--var=") or SECRET.search(word)
-        words.append(re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word)
+        shown = re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word
+        words.append("...".join(map(redacted, re.split(r"(?<==)\.\.\.\Z", shown))))
     return shlex.join(words)
 
 

@@ -8,6 +8,7 @@ from math import comb
 from statistics import median
 
 from chaosblink.judgement._releases import rate_in
+from chaosblink.redaction import may_be_same
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
 from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 
@@ -119,7 +120,7 @@ class Comparison:
             ("value ", old.chosen_values, new.chosen_values),
         ):
             for name in sorted(before | after):
-                if before.get(name) != after.get(name):
+                if not (name in before and name in after and may_be_same(before[name], after[name])):
                     yield kind + name, before.get(name, _UNSET), after.get(name, _UNSET)
         for change in self.changes:
             if change.old and change.new and change.old.bound != change.new.bound:

@@ -13,6 +13,7 @@ import msgspec
 
 from chaosblink import text_files
 from chaosblink.judgement.promises import is_cluster
+from chaosblink.redaction import redacted_values
 
 FIGURES, BASELINE = "figures.json", "baseline.json"
 """In a run's folder: its own snapshot, and that of the run it is compared with."""
@@ -133,6 +134,8 @@ def read(file: Path, kind: type[Stored]) -> Stored:
     except text_files.FileError as error:
         raise text_files.FileError(f"{error}: restore or remove it") from None
     text_files.check_format(content, file)
+    if isinstance(content, dict) and "values" in content:  # 0.7.0 stored the secrets in commands
+        content["values"] = redacted_values(content["values"])
     try:
         return msgspec.convert(content, kind)
     except msgspec.ValidationError as error:

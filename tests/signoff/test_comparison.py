@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.report import highest_load
 from chaosblink.report.comparison_view import lines, sentence, trend_view
-from chaosblink.signoff import rank_test, trend
+from chaosblink.signoff import rank_test, snapshot, trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.snapshot import Figure
 from chaosblink.text_files import FileError
@@ -261,3 +261,12 @@ def test_a_slow_tail_is_named_and_a_slower_machine_may_explain_it():
     )
     assert "    3 of 6 rounds took over twice as long as the worst old one" in lines(compare(old, run(tail)))
     assert compare(old, run(tail, pace=2)).changes[0].word == "not comparable"
+
+
+def test_a_baseline_with_secrets_in_its_commands_matches_a_run_without_them(tmp_path):
+    stored = {"redis.start": "start --requirepass Example20Word", "redis.stop": "stop Example20Word", "redis.unit": "a"}
+    snapshot.write(tmp_path / "figures.json", replace(run(SOUND), values=stored))
+    old = snapshot.read(tmp_path / "figures.json", snapshot.Snapshot)
+    now = {"redis.start": "start --requirepass [left out]", "redis.stop": "stop [left out]", "redis.unit": "b"}
+    assert old.values["redis.start"] == now["redis.start"]
+    assert compare(old, replace(run(SOUND), values=now)).differences() == [("value redis.unit", "a", "b")]

@@ -6,6 +6,7 @@ from chaosblink.components import Server
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, entrances, joined, one_line
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
 from chaosblink.platforms.place_keys import FAILOVER
+from chaosblink.redaction import redacted
 
 ONLY_FAILOVER = "a managed service allows only its failover, because its servers are out of reach"
 NEEDS_ENDPOINT = "a forced failover needs an entry with an `endpoint` in a platform file"
@@ -28,7 +29,8 @@ class Endpoint(HostedServer):
         return Lifetime(0, 0.0)
 
     def described(self) -> str:
-        way = f"command: {self.entry[FAILOVER]}" if FAILOVER in self.entry else "you start the failover by hand"
+        command = redacted(self.entry.get(FAILOVER, ""))
+        way = f"command: {command}" if command else "you start the failover by hand"
         return f"the service at {self.entry[ENDPOINT]}; {way}"
 
     def cannot(self, fault: str) -> str:

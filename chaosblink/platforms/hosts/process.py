@@ -10,6 +10,7 @@ from chaosblink.platforms.hosts import undo_needs
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
 from chaosblink.platforms.hosts.shell import Host, assigned, script
 from chaosblink.platforms.place_keys import MACHINES, PROCESSES
+from chaosblink.redaction import redacted
 
 
 def own_network_id() -> str:
@@ -48,7 +49,8 @@ class Process(HostedServer):
         where = f"on {self.host}{', as root' if self.host.sudo else ''}"
         if "unit" in self.entry:
             return f"the unit {self._unit} {where}"
-        commands = "".join(f"; {key}: {self._command(key)}" for key in ("start", "stop") if key in self.entry)
+        keys = [key for key in ("start", "stop") if key in self.entry]
+        commands = "".join(f"; {key}: {redacted(self._command(key))}" for key in keys)
         return f"the processes of {' and '.join(self._pid_files)} {where}{commands}"
 
     def cannot(self, fault: str) -> str:

@@ -21,6 +21,7 @@ from typing import Any
 from chaosblink.environment import CALLERS, LANGUAGE
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import logins
+from chaosblink.redaction import redacted
 
 ANSWER_S = 60.0
 """Seconds for a command that waits for nothing, and for the connection before it."""
@@ -200,5 +201,5 @@ class Shell:
 
 
 def last_words(output: str) -> str:
-    """Return the end of a command's output on one line."""
-    return " ".join(" ".join(output.strip().splitlines()[-3:]).split())[-300:]
+    """Return the end of a command's output on one line, without secrets."""
+    return " ".join(" ".join(redacted(output).strip().splitlines()[-3:]).split())[-300:]

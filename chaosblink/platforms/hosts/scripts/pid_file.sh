@@ -24,10 +24,12 @@ stop() {
 }
 
 # The command may stay in the foreground and write for years, so only the beginning of its output is kept.
+# Its words reach the keeper through the environment, because a process list would show a secret among them.
 start() {
   rm -f "$(folder)/status"
-  keeper='f=$1; shift; { "$@" 2>&1; echo $? >"$f/status"; } | { dd bs=1 count=65536 of="$f/output"; exec cat; }'
-  eval "inside outlive sh -c \"\$keeper\" chaosblink-start \"\$(folder)\" $start_words"
+  keeper='f=$1; eval "set -- $chaosblink_words"; unset chaosblink_words
+    { "$@" 2>&1; echo $? >"$f/status"; } | { dd bs=1 count=65536 of="$f/output"; exec cat; }'
+  (export chaosblink_words="$start_words" && inside outlive sh -c "$keeper" chaosblink-start "$(folder)")
 }
 
 has_failed_to_start() { grep -qsvx 0 "$(folder)/status" && ! is_up; }

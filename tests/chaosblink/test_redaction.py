@@ -1,0 +1,73 @@
+"""Secrets are learnt where they enter, and removed where text leaves."""
+
+import json
+
+import pytest
+
+from chaosblink import redaction, text_files
+from chaosblink.history import Event, write_lines
+from chaosblink.runs import evidence
+
+SECRET = "Example20Word"
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "redis-server --requirepass X --port 1",
+        "sh -c 'PGPASSWORD=X psql'",
+        "sh -c 'tool --password=X'",
+        "psql 'host=db password=X'",
+        "curl http://me:X@shop/a",
+        "curl 'http://shop/a?token=X&b=1'",
+        "curl -H 'Authorization: Bearer X' http://shop",
+        'curl -H "X-Api-Key: X" http://shop',
+        "curl -u me:X http://shop",
+        'curl -d \'{"password": "X"}\' http://shop',
+        "etcdctl --user root:X move-leader",
+        "mysqladmin -u root -pX shutdown",
+        "sshpass -p X ssh db",
+        "docker login -u me -p X",
+        "redis-cli AUTH X",
+        "bao operator unseal -address=http://a X",
+    ],
+)
+def test_a_secret_in_a_command_is_also_removed_where_it_stands_alone(command):
+    command = command.replace("X-", "x-").replace("X", SECRET)
+    assert SECRET not in redaction.redacted(command)
+    redaction.learn(command)
+    assert redaction.without_known(f"refused: {SECRET}.") == "refused: [left out]."
+
+
+def test_the_rest_of_a_command_stays_readable():
+    shown = redaction.redacted("curl -H 'Authorization: Bearer abc' http://shop/failover")
+    assert shown == redaction.redacted(shown) == "curl -H 'Authorization: [left out]' http://shop/failover"
+
+
+def test_a_weak_password_is_removed_only_in_its_form():
+    redaction.learn("redis-server --requirepass redis; git clone ssh://deploy@host; a basic cache")
+    said = "redis is a basic cache; deploy it with --requirepass redis;"
+    assert redaction.without_known(said) == "redis is a basic cache; deploy it with --requirepass [left out]"
+
+
+def test_a_password_within_a_servers_name_leaves_the_name_whole():
+    redaction.remember("cluster1")
+    redaction.keep_names(["cluster1-a"])
+    assert redaction.without_known("cluster1-a") == "cluster1-a"
+
+
+def test_the_place_of_a_secret_is_no_secret():
+    values = {"redis": {"secret": "cache-1", "keys": {"password": "key-1"}, "account": {"password": "env:PW1"}}}
+    redaction.learn_values(values)
+    redaction.learn_from_caller(["allow", "--pull-secret", "cache-1"])
+    assert redaction.redacted_values(values) == values
+
+
+def test_files_get_no_secret_and_stay_valid(tmp_path):
+    redaction.remember(secret := 'Ex"am\\ple<20')
+    text_files.write_text(tmp_path / "a.json", json.dumps({"text": secret}))
+    write_lines(tmp_path / "b.jsonl", [Event(1, "mark", {"text": secret})])
+    (tmp_path / "c.json").write_text(json.dumps({"text": secret}))
+    evidence.remove_secrets([tmp_path / "c.json"])
+    a, b, c = (json.loads(file.read_text()) for file in sorted(tmp_path.iterdir()))
+    assert a == b["data"] == c == {"text": "[left out]"}
