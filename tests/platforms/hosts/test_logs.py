@@ -136,3 +136,55 @@ def test_a_long_line_is_cleaned_in_linear_time(part):
     began = time.process_time()
     logs.cleaned(part * (100_000 // len(part)), [])
     assert time.process_time() - began < 3
+
+
+AT = "2027-01-05 13:00:00.123 UTC"
+CRASH = """=== REDIS BUG REPORT START: Cut & paste starting from here ===
+7:M 05 Jan 2027 13:00:00.123 # Redis 7.0.15 crashed by signal: 11, si_code: 1
+"""
+
+
+@pytest.mark.parametrize("prefix", ["", "2027-01-05T13:00:00.123Z ", "2027-01-05T13:00:00+0000 db patroni[7]: "])
+@pytest.mark.parametrize(
+    ("logged", "kept"),
+    [
+        (
+            f'{AT} [7] ERROR:  duplicate key value violates unique constraint "users_pkey"\n'
+            f"{AT} [7] DETAIL:  Key (name)=(XX) already exists.\n"
+            f"{AT} [7] CONTEXT:  COPY users, line 1: XX\n"
+            f"{AT} [7] STATEMENT:  INSERT INTO users\n\tVALUES ('XX')\n"
+            f'{AT} [7] PANIC:  could not write to file "pg_wal/1": No space left on device',
+            f'{AT} [7] ERROR:  duplicate key value violates unique constraint "users_pkey"\n'
+            f'{AT} [7] PANIC:  could not write to file "pg_wal/1": No space left on device',
+        ),
+        (
+            'ERROR:  invalid input syntax for type json: "XX"XX"',
+            "ERROR:  invalid input syntax for type json: [left out]",
+        ),
+        ('ERROR:  syntax error at or near "XX\n\tXX"', "ERROR:  syntax error at or near [left out]"),
+        ("LOG:  duration: 5 ms  statement: SELECT\n\t'XX'", "LOG:  duration: 5 ms  statement: [left out]"),
+        ("LOG:  execute <unnamed>: SELECT 'XX'", "LOG:  execute <unnamed>: [left out]"),
+        ("FATAL:  could not connect\n\tIs the server running?", "FATAL:  could not connect\n\tIs the server running?"),
+        (
+            '{"record":{"error_severity":"ERROR","message":"bad: \\"XX\\"","detail":"XX","query":"XX"}}',
+            '{"record":{"error_severity":"ERROR","message":"bad: [left out]"}}',
+        ),
+        ('{"time":"1","type":"response","request":{"path":"kv/XX"}}\n[INFO] core: sealed', "[INFO] core: sealed"),
+        ("# Latest backlog is: '\"XX\"'", "# Latest backlog is: [left out]"),
+        (
+            f"{CRASH}------ CURRENT CLIENT INFO ------\nkey 'XX' found\n=== REDIS BUG REPORT END.\n* Ready",
+            f"{CRASH}=== REDIS BUG REPORT END.\n* Ready",
+        ),
+        (f"{CRASH}------ STACK TRACE ------\nXX\n* oO0OoO0OoO0Oo starting", f"{CRASH}* oO0OoO0OoO0Oo starting"),
+    ],
+)
+def test_only_the_servers_own_messages_are_kept(logged, kept, prefix):
+    logged, kept = ("".join(f"{prefix}{line}\n" for line in text.split("\n")) for text in (logged, kept))
+    assert logs.cleaned(logged, []) == kept
+
+
+def test_a_csv_record_keeps_only_its_time_and_message():
+    record = (
+        f'{AT},"app","shop",7,"[local]",1.2,3,"INSERT",{AT},3/4,0,ERROR,23505,"it failed","XX",,,,,"SELECT\nXX",,,""'
+    )
+    assert logs.cleaned(f"{record}\nnext\n", []) == f"{AT} ERROR:  it failed\nnext\n"
