@@ -1,20 +1,26 @@
 """The guardian undoes expired faults, and all faults of a run that has gone silent.
 
 It is a separate process next to a local run, part of the agent on a node, and the second container in a run's pod.
+After a run with a platform file, it also removes that run's secrets from the state folder.
 """
 
 from __future__ import annotations
 
 import os
 import select
+import shutil
 import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import SimpleNamespace
 
+import filelock
+
+from chaosblink import terminal
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import end_hold, undo, undo_all
@@ -31,6 +37,9 @@ TRIES_S = 120.0
 """How long a guardian keeps trying after the fault has expired."""
 POD_S = 80.0
 """Less than a pod's grace period, after which its second container is killed too."""
+AFTER_RUN = "--after-run"
+_UNLESS_TOLD = 'read -r _ || exec "$@"'
+"""Runs its arguments if its input closes without a line. A sleeping shell costs far less than a sleeping Python."""
 
 
 class Guardian:
@@ -116,6 +125,54 @@ def watch(place: Path, opened: Callable[[str], Platform] | None = None) -> None:
     until(over, entry.left + TRIES_S, f"{entry.id} is undone", every=1.0)
 
 
+@contextmanager
+def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
+    """Remove a run's folders with secrets after the block, even if this process is killed inside it.
+
+    While a fault is open, its guardian needs them. A process that outlives this one removes them afterwards.
+    """
+    waiting = subprocess.Popen(
+        ["sh", "-c", _UNLESS_TOLD, "chaosblink-guardian", *PROGRAM, AFTER_RUN, str(state), *map(str, folders)],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        cwd="/",
+        start_new_session=True,
+    )
+    assert waiting.stdin is not None
+    try:
+        yield
+    finally:
+        if _open_for_s(state):
+            waiting.stdin.close()
+        else:
+            _remove_unless_held(state, folders)
+            waiting.communicate(b"\n")
+
+
+def _open_for_s(state: Path) -> float:
+    """Return for how many seconds a guardian may still try to undo a fault; 0 if none is open."""
+    with suppress(FaultError, OSError):  # no guardian can read it either
+        faults = journal.open_faults(SimpleNamespace(state=state))
+        return max((journal.load(place).left + TRIES_S for place in faults), default=0)
+    return 0
+
+
+def _remove_unless_held(state: Path, folders: Iterable[Path]) -> None:
+    """Remove the folders, unless another command has taken the platform and made them its own."""
+    if folders := [each for each in folders if each.exists()]:
+        with suppress(filelock.Timeout, OSError), filelock.FileLock(state / "lock", timeout=0):
+            for folder in folders:
+                shutil.rmtree(folder, ignore_errors=True)
+
+
+def _after_run(state: Path, *folders: Path) -> None:
+    """Wait until the faults of a run that has ended are undone or given up, and remove its folders."""
+    with suppress(Timeout):
+        until(lambda: not _open_for_s(state), _open_for_s(state), "every fault is undone", every=1.0)
+    _remove_unless_held(state, folders)
+
+
 def outlive_the_run() -> None:
     """Wait for SIGTERM, which a kubelet sends to a pod's second container after the run's container ended; undo all."""
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
@@ -130,8 +187,12 @@ def main(*entry: str, opened: Callable[[str], Platform] | None = None) -> int:
 
     `opened` opens the entry's platform by its name, if `open_target` cannot.
     """
+    terminal.hide_secrets()
     try:
-        watch(Path(*entry), opened) if entry else outlive_the_run()
+        if AFTER_RUN in entry:
+            _after_run(*map(Path, entry[1:]))
+        else:
+            watch(Path(*entry), opened) if entry else outlive_the_run()
     except (PlatformError, Timeout) as error:
         print(f"guardian: {error}", file=sys.stderr)
         return 1

@@ -7,7 +7,7 @@ is imported on demand, because a cluster's client takes half a second of CPU.
 from __future__ import annotations
 
 import platform
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from chaosblink import components
 from chaosblink.components.conformance import apply_rules
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.injection.driver import undo_all
-from chaosblink.injection.guardian import Guardian
+from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, _all_kinds
 from chaosblink.instances import PlatformError, refuse
@@ -138,7 +138,7 @@ def rollback(name: str, file: Path) -> int:
         from chaosblink.runs import from_job
 
         return from_job.rollback(name, file, parts)
-    in_use = nullcontext(_of_this_pod(name)) if parts.in_cluster else HostsTarget.of(file, usable(parts)).in_use({})
+    in_use = nullcontext(_of_this_pod(name)) if parts.in_cluster else _held(file, usable(parts), {})
     with in_use as target, target.hold(), scratch.renewed(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.noted(target)
@@ -159,7 +159,7 @@ def _refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolve
         return
     modes: list[str] = []
     if not parts.in_cluster:
-        with suppress(PlatformError), HostsTarget.of(file, parts).in_use({}) as target:
+        with suppress(PlatformError), _held(file, parts, {}) as target:
             modes = [line for kind in parts for line in agreement.unsupported(target, kind)]
     refuse(modes)
     described = [each for each in resolved.experiments if each.component in parts] or resolved.experiments
@@ -179,9 +179,17 @@ def _of_this_pod(name: str) -> FileTarget:
 
 
 @contextmanager
+def _held(file: Path, parts: Parts, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
+    """Hold the servers of a file. Their secrets leave the state folder afterwards, even if this process is killed."""
+    target = HostsTarget.of(file, parts)
+    with removing_secrets(target.state, *target.secret_folders), target.in_use(files):
+        yield target
+
+
+@contextmanager
 def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) -> Iterator[HostsTarget]:
     """Hold the servers of a file, undo what an earlier run has left, and find every server and account."""
-    with HostsTarget.of(file, usable(parts, progress)).in_use(locustfiles.named_in(file, parts)) as target:
+    with _held(file, usable(parts, progress), locustfiles.named_in(file, parts)) as target:
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         Guardian(target.state, lambda: target).forget()

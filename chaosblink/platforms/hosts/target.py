@@ -91,6 +91,11 @@ class HostsTarget(FileTarget):
         target._in_use = True
         return target
 
+    @property
+    def secret_folders(self) -> tuple[Path, Path]:
+        """The folders that `in_use` fills with the accounts, and with the platform file and its commands."""
+        return self._private, self._shared
+
     @contextmanager
     def in_use(self, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
         """Hold the platform, and let child processes open it and find the user's `files`. Accounts go afterwards."""
