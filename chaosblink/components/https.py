@@ -65,5 +65,5 @@ class Named(HTTPAdapter):
 
     def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
         """Make every connection request and verify this name."""
-        names = {"server_hostname": self._host, "assert_hostname": self._host}
-        super().init_poolmanager(*arguments, **options, **names, ssl_context=lenient(create_urllib3_context()))
+        options |= {"server_hostname": self._host, "assert_hostname": self._host}
+        super().init_poolmanager(*arguments, **options, ssl_context=lenient(create_urllib3_context()))
