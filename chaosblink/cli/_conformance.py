@@ -173,9 +173,10 @@ def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
 
 
 def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], unread: Readiness) -> Readiness:
+    from chaosblink.components import passwords
     from chaosblink.components.conformance import NO_ANSWER, apply_rules
 
-    with _own_environment(variables), _opened(name, file, parts) as (target, options):
+    with _own_environment(variables), _opened(name, file, parts) as (target, options), passwords.tried_once():
         results, servers = apply_rules(target), [each.name for each in target.instances()]
     if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
         refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)

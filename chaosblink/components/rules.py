@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from chaosblink.components import passwords
 from chaosblink.instances import ENDPOINT, Instance, one_line
 from chaosblink.judgement.rule_results import LOSS as LOSS
 from chaosblink.judgement.rule_results import SILENT as SILENT
@@ -163,7 +164,7 @@ class _Calls:
             self._excused_s = max(self._excused_s, seconds)
 
     def _left_s(self) -> float:
-        if (left := self._deadline - time.monotonic()) > 0:
+        if (left := self._deadline + passwords.longest_wait_s() - time.monotonic()) > 0:
             return left
         queued_s = max(map(_queued_s, self._asking.copy()), default=0)
         return left + min(_MOST_EXTRA_S, self._lost_s() + self._excused_s + queued_s)

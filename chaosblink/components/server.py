@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
+from chaosblink.components import passwords
 from chaosblink.components._deployment import Abilities
 from chaosblink.components._deployment import Deployment as Deployment
 from chaosblink.components._disk import Disk
@@ -205,7 +206,10 @@ class Server:
         """Return a server's reply over a new connection, or raise the client library's error or TimeoutError."""
         from chaosblink.components import asking
 
-        return asking.reply_or_raise(question, instance, self.known, PATIENCE_S)
+        password = "" if isinstance(question, Http | Line) else self.service.value("password")
+        address = instance.address, instance.port
+        with passwords.login(self.service.value("username"), password, address, ConnectionError):
+            return asking.reply_or_raise(question, instance, self.known, PATIENCE_S)
 
     def answer(self, instance: Instance) -> Answer:
         """Query the server's current role and views; the role is "" if it does not answer."""

@@ -14,6 +14,7 @@ from pathlib import Path
 import click
 
 from chaosblink import components
+from chaosblink.components import passwords
 from chaosblink.components.conformance import apply_rules
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.injection.driver import undo_all
@@ -121,7 +122,7 @@ def check(name: str, file: Path, progress: Progress) -> int:
         return from_job.check(name, file, parts, progress)
     with nullcontext(_of_this_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
         default = resolver.choose(Options(), target.parts).possible
-        with scratch.renewed(target), target.hold():
+        with scratch.renewed(target), target.hold(), passwords.tried_once():
             preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
             for broken in (each for each in apply_rules(target) if each.status == FAIL):
                 progress(f"warning: {broken.line()}")
@@ -142,7 +143,8 @@ def rollback(name: str, file: Path) -> int:
     with in_use as target, target.hold(), scratch.renewed(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.noted(target)
-        left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
+        with passwords.tried_once():
+            left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
         still = ledger.read(target.state)
     gone = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in still)
     if gone or not notes:
@@ -159,7 +161,7 @@ def _refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolve
         return
     modes: list[str] = []
     if not parts.in_cluster:
-        with suppress(PlatformError), _held(file, parts, {}) as target:
+        with suppress(PlatformError), _held(file, parts, {}) as target, passwords.tried_once():
             modes = [line for kind in parts for line in agreement.unsupported(target, kind)]
     refuse(modes)
     described = [each for each in resolved.experiments if each.component in parts] or resolved.experiments

@@ -21,6 +21,7 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
+from chaosblink.components import passwords
 from chaosblink.components._deployment import Abilities
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.other_servers import is_other
@@ -70,6 +71,7 @@ class Checked:
     connection_budget: int = 0
 
 
+@passwords.tried_once()
 def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
     """Check each kind of server and return the results; PlatformError with a line for each problem.
 

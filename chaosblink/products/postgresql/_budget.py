@@ -31,6 +31,7 @@ _LOOK_EVERY_S = 0.02
 """Seconds between two looks at the abandoned connections, while a client waits for room."""
 _SLOW_LOGIN_S, _GREETS_WITHIN_S = 0.5, 1.0
 """Seconds after which a login makes us ask whether the server accepts connections at all, and for its answer."""
+_REFUSED = "authentication failed"
 
 
 class Budget:
@@ -169,13 +170,15 @@ class Budgets:
         return any(budget.is_spent for key, budget in list(_budgets.items()) if key[0] == self._group)
 
     async def connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
-        """Try each host of libpq's parameters in turn, as psycopg does, but within that host's budget."""
+        """Try each host of libpq's parameters in turn, within that host's budget, until one refuses the password."""
         errors: list[psycopg.Error] = []
         for one in _each_host(options):
             try:
                 return await self._connect(log_in, one)
             except psycopg.Error as error:
                 errors.insert(0, error)
+                if _REFUSED in str(error):
+                    break
         raise errors[0] if len(errors) == 1 else type(errors[0])("\n".join(map(str, errors)))
 
     async def _connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 import psycopg
 
 from chaosblink.clients.spec import Route, Spec, secret
-from chaosblink.components import names
+from chaosblink.components import names, passwords
 from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
 from chaosblink.platforms import _rotation
-from chaosblink.products.postgresql._budget import Budgets, _each_host
+from chaosblink.products.postgresql._budget import _REFUSED, Budgets, _each_host
 from chaosblink.products.postgresql.description import _PROTECTIONS, _REVOKED, _SERVERS_NAMES, CLIENT_CERTIFICATE
 from chaosblink.products.postgresql.issuer import _certified_name
 
@@ -49,7 +49,6 @@ _inside = 0
 _certified: dict[tuple[str, str], str] = {}
 """By address and port, the name that a server's certificate had last."""
 _OTHER_NAME = "does not match host name"
-_REFUSED = "authentication failed"
 _ENDED = re.compile(f'{_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
 
 
@@ -180,9 +179,11 @@ def _connect_first(options: dict[str, Any], permitted: Sequence[str]) -> psycopg
 
 def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
     """Connect to one host. If that is an address, its certificate may have any of the `permitted` names instead."""
+    account = options.get("user", ""), options.get("password", "")
+    address = options.get("hostaddr") or options.get("host", ""), int(options.get("port") or 0)
 
     def attempt() -> psycopg.Connection[Any]:
-        with own_settings(), _in_any_language(options):
+        with passwords.login(*account, address, psycopg.OperationalError), own_settings(), _in_any_language(options):
             return psycopg.connect(**_complete(options, permitted), autocommit=True, prepare_threshold=None)
 
     try:

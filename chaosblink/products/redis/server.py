@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from chaosblink.components import passwords
 from chaosblink.components.advice import Advice
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
 from chaosblink.components.server import Bound, Findings, Library, Server
@@ -255,20 +256,21 @@ class Redis(_RedisOrSentinel):
 
 def connection(address: str, port: int, password: str | None, username: str = "", **options: Any) -> redis.Redis:
     """Return a client with short deadlines and no retries, which would blur an outage and could write twice."""
-    return redis.Redis(
-        host=address,
-        port=port,
-        username=username or None,
-        password=password,
-        socket_timeout=PATIENCE_S,
-        socket_connect_timeout=PATIENCE_S,
-        decode_responses=True,
-        retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
-        single_connection_client=True,
-        **for_redis(),
-        **_certificates.checked(),
-        **options,
-    )
+    with passwords.login(username, password or "", (address, port), redis.AuthenticationError):
+        return redis.Redis(
+            host=address,
+            port=port,
+            username=username or None,
+            password=password,
+            socket_timeout=PATIENCE_S,
+            socket_connect_timeout=PATIENCE_S,
+            decode_responses=True,
+            retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
+            single_connection_client=True,
+            **for_redis(),
+            **_certificates.checked(),
+            **options,
+        )
 
 
 TICK_MS = 100.0

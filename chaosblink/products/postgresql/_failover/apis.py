@@ -7,10 +7,12 @@ import json
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import httpx
 
+from chaosblink.components import passwords
 from chaosblink.components._deployment import Abilities, Deployment
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import system_certificates
@@ -106,8 +108,13 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Row:
     """Log in to etcd once, and return the JSON of a path. Like etcdctl, check the name in its certificate."""
     if at.scheme == "http" and service.has("etcd_cert"):
         raise NotChecked(f"etcd on {at.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert")
-    with _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api:
-        login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
+    login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
+    how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
+    refused = partial(NotChecked, grant=how)
+    with (
+        passwords.login(login["name"], login["password"], (at.host, at.port), refused),
+        _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api,
+    ):
         try:
             answer = api.post("/v3/auth/authenticate", json=login)
         except httpx.ConnectError as error:
@@ -117,10 +124,9 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Row:
             answer = api.post(path, headers={"Authorization": answer.json()["token"]})
             if answer.is_success:
                 return dict(answer.json())
-    if not answer.is_client_error:
-        raise httpx.DecodingError(f"status {answer.status_code}")
-    how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
-    raise NotChecked(f"etcd on {at.host} refuses the login", how)
+        if not answer.is_client_error:
+            raise httpx.DecodingError(f"status {answer.status_code}")
+        raise refused(f"etcd on {at.host} refuses the login")
 
 
 def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
@@ -132,14 +138,18 @@ def _client(service: Service, product: str, base: httpx.URL, checks_name: bool =
 def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Row:
     """Send the login only to a server that asks for it."""
     answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
+    needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
+    refused, url = partial(NotChecked, grant=f"give the account a valid {needs}"), api.base_url
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
         account = service.value(login[0]), service.value(login[1])
-        answer = api.request(method, path, auth=account, extensions=_patroni_login.guarded(api.base_url, service))
+        with passwords.login(*account, (url.host, url.port or 0), refused):
+            answer = api.request(method, path, auth=account, extensions=_patroni_login.guarded(url, service))
+            if answer.status_code == httpx.codes.UNAUTHORIZED:
+                raise refused(f"{url} refuses the login")
     if product == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
         raise EtcdNeedsLogin(Address.of(str(api.base_url)))
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
-        needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
-        raise NotChecked(f"{api.base_url} refuses the login", f"give the account a valid {needs}")
+        raise refused(f"{url} refuses the login")
     if answer.is_client_error:  # a 503 still has the page
         raise httpx.DecodingError(f"status {answer.status_code}")
     try:
