@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 import httpx
 import pytest
@@ -24,7 +25,7 @@ from tests.support.servers.loopback import HERE
 
 ORDER = Order(HERE, "", 3, "secret-of-admin", "secret-of-users", "secret-of-vault", within_s=10)
 GENERATED = {"client_id": CLIENT, "api_client_id": "2", "api_secret": "secret-of-api", "token": "secret-of-login"}
-WANTED = GENERATED | {"login_client_id": "chaosblink"}
+WANTED = GENERATED | {"login_client_id": "chaosblink", "token_expires": ANY}
 Run = Callable[..., dict[str, str]]
 
 
@@ -73,7 +74,7 @@ def held(vault: ScratchVault) -> dict[str, Any]:
 
 def test_vault_gets_everything_that_the_suite_reads(run: Run, vault: ScratchVault, fake: Fake) -> None:
     assert run() == held(vault)["data"] == WANTED
-    assert set(WANTED) == {*IDS, *SECRETS}
+    assert set(WANTED) == {*IDS, *SECRETS, zitadel_setup.EXPIRES}
     assert (fake.seen["userinfo"], fake.seen["introspect"]) == (1, 1)
 
 
@@ -84,6 +85,22 @@ def test_a_second_run_adds_only_missing_users(run: Run, vault: ScratchVault, zit
     assert held(vault) == before
     assert zitadel.objects - objects == {("AddHumanUser", "user-3@blinkchamber.test")}
     assert (zitadel.count("AddPersonalAccessToken"), zitadel.count("GenerateClientSecret")) == (1, 1)
+
+
+def test_the_token_expires_and_is_replaced_in_time(run: Run, vault: ScratchVault, zitadel: Administration) -> None:
+    first = run()
+    [asked] = [body["expirationDate"] for path, body in zitadel.calls if path.endswith("/AddPersonalAccessToken")]
+    assert zitadel_setup.in_days(89) < asked == first["token_expires"] <= zitadel_setup.in_days(90)
+    vault.ask("POST", PATH, {"data": first | {"token_expires": zitadel_setup.in_days(29)}}).raise_for_status()
+    zitadel.generated["token"] = "next"
+    assert run()["token"] == held(vault)["data"]["token"] == "next"
+
+
+def test_an_earlier_releases_endless_token_is_removed(run: Run, zitadel: Administration) -> None:
+    dates = {"old": "9999-12-31T23:59:59Z", "new": zitadel_setup.in_days(90)}
+    zitadel.tokens = [{"id": name, "expirationDate": date} for name, date in dates.items()]
+    run()
+    assert [body["tokenId"] for path, body in zitadel.calls if path.endswith("/RemovePersonalAccessToken")] == ["old"]
 
 
 def test_secrets_that_no_longer_work_are_replaced(
@@ -149,5 +166,5 @@ def test_an_early_zitadel_gets_its_application_through_the_first_api(
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client:
         setup = zitadel_setup._guest_setup(client, ORDER.admin_token, 0)
-        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.NEVER)
+        account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.in_days(7))
     assert (account["client_id"], first_api, fake.seen["userinfo"]) == (CLIENT, {}, 1)

@@ -12,6 +12,7 @@ import pytest
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local import preflight
 from blinkchamber.local.certificates import Authority
+from blinkchamber.own_chart import tokens
 from blinkchamber.own_chart.set_up import SetUp, as_text
 from chaosblink.components import tls
 from chaosblink.injection import after_start
@@ -140,6 +141,21 @@ def test_a_vault_in_another_cluster_is_neither_initialised_nor_unsealed(tmp_path
         until(lambda: guest.advance() or guest.vault_is_open, 60, "Vault leads")
         assert guest.platform()["vault"]["keys"] == {"after_start_input": "chaosblink-vault-unseal/keys"}
         assert servers.shop.written == ["chaosblink-vault"]
+
+
+def test_every_token_is_revoked_without_the_administrator(tmp_path):
+    with running(tmp_path, 1, secured=True) as servers:
+        made = []
+        for _ in range(2):
+            made.append(servers.shop.held(servers.set_up().platform()["vault"]["secret"])["token"])
+
+        def statuses():
+            return [servers.ask("vault-0", "auth/token/lookup-self", token).status_code for token in made]
+
+        assert statuses() == [403, 200]
+        del servers.shop.objects["secrets"]["chaosblink-vault-root"]
+        tokens.revoke(servers.shop.api, servers.said.append)
+        assert (statuses(), [*servers.shop.held("chaosblink-vault")]) == ([403, 403], ["ca.crt"])
 
 
 def test_an_unknown_ca_is_named_before_anything_is_sent(tmp_path):

@@ -57,7 +57,9 @@ class Namespace:
         if request.method != "GET":
             body = await request.json()
             self.written.append(name := body["metadata"]["name"])
-            objects[name] = body | {"data": objects.get(name, {}).get("data", {}) | body["data"]}
+            data = objects.get(name, {}).get("data", {}) | body["data"]
+            objects[name] = body | {"data": {key: value for key, value in data.items() if value is not None}}
+            body["metadata"]["namespace"] = NAMESPACE
         wanted = request.query.get("labelSelector", "")
         items = [each for each in objects.values() if selects(wanted, each["metadata"]["labels"])]
         return web.json_response(objects[name] if name else {"items": items})
@@ -117,6 +119,7 @@ def serving(variables=None):
     app.router.add_get(root + "/pods/{name}/{way}", made.connect)
     for path in ("/{kind}", "/{kind}/{name}"):
         app.router.add_route("*", root + path, made.answer)
+    app.router.add_get("/api/v1/{kind:secrets}", made.answer)
     runner = web.AppRunner(app, shutdown_timeout=1)
     loop.run_until_complete(runner.setup())
     loop.run_until_complete(web.TCPSite(runner, "127.0.0.1", 0).start())

@@ -26,6 +26,7 @@ class Administration(httpx.HTTPTransport):
         self.generated, self._passed = generated, passed
         self.calls: list[tuple[str, Json]] = []
         self.objects: set[tuple[str, str]] = set()
+        self.tokens: list[Json] = []
         self.refusals: dict[str, list[httpx.Response]] = {}
         """The next answers of a procedure."""
 
@@ -61,5 +62,7 @@ class Administration(httpx.HTTPTransport):
             "ListOrganizations": {"result": [{"id": "10"}]},
             "ListApplications": {"applications": applications},
             "GenerateClientSecret": {"clientSecret": made["api_secret"]},
-            "AddPersonalAccessToken": {"token": made["token"]},
+            "AddPersonalAccessToken": {"token": made["token"], "tokenId": "13"},
+            "ListPersonalAccessTokens": {"result": self.tokens},
+            "RemovePersonalAccessToken": {},
         }

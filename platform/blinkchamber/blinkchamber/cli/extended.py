@@ -213,13 +213,18 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
 @_extends(cluster_commands.disallow)
 @name_option
 def disallow(name: str) -> None:
+    """It also revokes the tokens that `set-up` has created in ZITADEL and Vault."""
     from blinkchamber.cluster import release_suite
+    from blinkchamber.own_chart import tokens
     from chaosblink.platforms.kubernetes import described_rights
     from chaosblink.platforms.kubernetes.api import connect
 
     api = connect(name)
-    described_rights.revoke(api)
-    release_suite.disallow(api, progress())
+    try:
+        described_rights.revoke(api)
+        release_suite.disallow(api, progress())
+    finally:  # last, because a server may be under a fault until then
+        tokens.revoke(api, progress())
 
 
 @_extends(cluster_commands.fetch)

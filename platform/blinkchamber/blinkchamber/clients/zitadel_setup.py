@@ -6,6 +6,7 @@ A second run creates only what is missing, and keeps secrets that still work.
 
 from __future__ import annotations
 
+import datetime
 import json
 import sys
 from collections.abc import Callable
@@ -32,7 +33,10 @@ NAME = "chaosblink"
 HOME = "https://app.blinkchamber.test/"
 ROLES = ["IAM_LOGIN_CLIENT", "IAM_USER_MANAGER"]
 """The login client logs users in, and the load test creates and removes machine users with it."""
-NEVER = "9999-12-31T23:59:59Z"
+TOKEN_DAYS, RENEWED_DAYS = 90, 30
+"""The lifetime of the platform's own token. A second run replaces one that has fewer than RENEWED_DAYS left."""
+EXPIRES, TOKEN_ID = "token_expires", "login_client_token_id"
+"""The keys beside a token: its date in Vault, and in a guest's account the id with which it is revoked."""
 BCRYPT_COST = 10
 """As in platform/upstream/zitadel.yaml, or ZITADEL would hash each password again at its first login."""
 REQUEST_S = 10.0
@@ -124,8 +128,8 @@ class _Administrator:
         listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
         return {each["name"]: each for each in listed["applications"]}
 
-    def _new_token(self, expires: str) -> str:
-        return str(self._call(f"{USERS}/AddPersonalAccessToken", userId=NAME, expirationDate=expires)["token"])
+    def _new_token(self, expires: str) -> Json:
+        return self._call(f"{USERS}/AddPersonalAccessToken", userId=NAME, expirationDate=expires)
 
     def _log_in(self, person: Person) -> Tokens:
         """Log a user in as a run does, or raise LoginFailed."""
@@ -166,12 +170,22 @@ class Setup(_Administrator):
         organization = self._until(self._organization, "ZITADEL accepts its administrator's token")
         self._until(lambda: self._add_users(organization), "ZITADEL has the suite's users")
         ids, api = self._until(lambda: self._add_applications(organization), "ZITADEL has the suite's applications")
-        if ids.items() <= stored.items():
+        if ids.items() <= stored.items() and stored.get(EXPIRES, "") > in_days(RENEWED_DAYS):
             with suppress(Timeout):
                 return until(lambda: self._tried(stored), DOUBT_S, "the stored secrets work", EVERY_S)
         fresh = ids | self._until(lambda: self._new_secrets(api), "ZITADEL generates the suite's secrets")
         self._until(lambda: self._ask_vault("POST", {"data": fresh}), "Vault stores the suite's secret")
-        return self._until(lambda: self._tried(fresh), "a test user logs in")
+        self._until(lambda: self._tried(fresh), "a test user logs in")
+        if EXPIRES not in stored:
+            self._remove_endless_tokens()
+        return fresh
+
+    def _remove_endless_tokens(self) -> None:
+        """Remove the tokens that releases up to 0.7 have created."""
+        with suppress(Refused, httpx.HTTPError):  # the stand-in has no such list
+            found = self._call(f"{USERS}/ListPersonalAccessTokens", filters=[{"userIdFilter": {"id": NAME}}])
+            for token in (each for each in found.get("result", ()) if each["expirationDate"].startswith("9999")):
+                self._call(f"{USERS}/RemovePersonalAccessToken", userId=NAME, tokenId=token["id"])
 
     def _stored(self) -> dict[str, str]:
         return dict(self._ask_vault("GET")["data"]["data"])
@@ -208,7 +222,8 @@ class Setup(_Administrator):
 
     def _new_secrets(self, api: str) -> dict[str, str]:
         secret = self._call(f"{APPLICATIONS}/GenerateClientSecret", projectId=NAME, applicationId=api)["clientSecret"]
-        return {"api_secret": secret, "token": self._new_token(NEVER)}
+        expires = in_days(TOKEN_DAYS)
+        return {"api_secret": secret, "token": self._new_token(expires)["token"], EXPIRES: expires}
 
     def _tried(self, secret: dict[str, str]) -> dict[str, str]:
         """Log the newest user in and introspect the token, as a run does. Return `secret`, or raise LoginFailed."""
@@ -228,12 +243,15 @@ class _GuestSetup(_Administrator):
         organization = self._until(self._organization, "ZITADEL accepts its administrator's token")
         self._until(lambda: self._add_users(organization, names, password), "ZITADEL has the test users")
         client_id = self._until(lambda: self._add_application(organization), "ZITADEL has the suite's application")
-        token = self._until(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
+        made = self._until(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
+        token = made["token"]
         person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_s=60)
         self._until(lambda: self._log_in(person), "a test user logs in")
         client = {"client_id": client_id, "redirect_uri": person.redirect_uri}
         users = {"username": "\n".join(names), "password": password}
-        return users | client | {"login_client_token": token, "login_client_id": NAME}
+        return (
+            users | client | {"login_client_token": token, TOKEN_ID: made.get("tokenId", ""), "login_client_id": NAME}
+        )
 
     def _add_users(self, organization: str, names: list[str], password: str) -> bool:
         self._add_login_client(organization, ROLES[:1])
@@ -274,6 +292,19 @@ def _guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> _GuestSe
     answer = setup._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
     is_early = answer.status_code in (404, 501) and "unable to set instance" not in answer.text
     return _EarlyGuestSetup(zitadel, token, within_s) if is_early else setup
+
+
+def revoke(zitadel: httpx.Client, token: str, token_id: str) -> None:
+    """Remove a token of the login client with that token itself, unless it is invalid already; Refused otherwise."""
+    body, headers = {"userId": NAME, "tokenId": token_id}, {"authorization": f"Bearer {token}"}
+    answer = zitadel.post(f"/zitadel.{USERS}/RemovePersonalAccessToken", json=body, headers=headers)
+    if answer.status_code != httpx.codes.UNAUTHORIZED:
+        _json(answer)
+
+
+def in_days(days: int) -> str:
+    """Return a later time as ZITADEL takes it. Such times can be compared as text."""
+    return f"{datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def _login_name(number: int) -> str:

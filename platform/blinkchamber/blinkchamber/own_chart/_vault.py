@@ -37,6 +37,8 @@ ACCOUNT, ROOT, UNSEAL = "chaosblink-vault", "chaosblink-vault-root", "chaosblink
 
 They are separate, because a run may read the first and the last.
 """
+TOKEN_KEYS = ("token", ADMIN_TOKEN)
+"""The keys of ACCOUNT with the clients' token."""
 JOINS_WITHIN_S = 120.0
 """Seconds in which a server must join the leader."""
 STEP_S = 60.0
@@ -49,6 +51,7 @@ path "sys/storage/raft/autopilot/*" { capabilities = ["read"] }
 path "sys/config/state/sanitized" { capabilities = ["read"] }
 path "sys/ha-status" { capabilities = ["read"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
+path "auth/token/revoke-self" { capabilities = ["update"] }
 """
 """The clients write below chaos/, and the conformance rules read the rest."""
 
@@ -189,15 +192,22 @@ class Vault:
             if f"{mount}/" not in _ask(door, "GET", "sys/mounts", token=token)["data"]:
                 _ask(door, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
             _ask(door, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
+            if earlier := self._secret(ACCOUNT, "token"):
+                _revoke(door, earlier)  # once it is replaced, `disallow` could not find it
             wanted = {"policies": [NAME], "ttl": TOKEN_TTL, "display_name": NAME}
             own = _ask(door, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
-            values = {"token": own, **({CA: door.ca} if door.ca else {})}
+            values = {"token": own, **({CA: door.ca} if door.ca else {}), **_secrets.issued_by(self.part)}
             if _ask(door, "GET", "sys/seal-status").get("storage_type") == "raft":
                 values[ADMIN_TOKEN] = own
                 self._until_all_vote(door, own)
         _secrets.store(self._api, self.part.namespace, ACCOUNT, values)
         self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
         return {"secret": ACCOUNT, "mount": mount, **({"host": door.host} if door.ca else {})}
+
+    def revoke(self, token: str) -> None:
+        """Revoke the clients' token. That needs no administrator."""
+        with self._at_leader() as door:
+            _revoke(door, token)
 
     def _until_all_vote(self, door: Door, token: str) -> None:
         """Give autopilot the time to promote new servers. If it does not, conformance says so."""
@@ -247,6 +257,14 @@ class Vault:
 
     def _secret(self, name: str, key: str) -> str:
         return _secrets.read(self._api, self.part.namespace, name).get(key, "")
+
+
+def _revoke(door: Door, token: str) -> None:
+    try:
+        _ask(door, "POST", "auth/token/revoke-self", token=token)
+    except Answered as refusal:
+        if refusal.status != httpx.codes.FORBIDDEN:  # that is the answer to a token that is invalid already
+            raise
 
 
 def _leads(door: Door) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import json
 import secrets
 import time
@@ -29,6 +28,8 @@ from chaosblink.waiting import require
 
 ACCOUNT = "chaosblink-identity"
 """The Secret with the test users."""
+TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID)
+"""The keys of that Secret with the token that can log in as anyone, and with its id."""
 USERS = USERS_AT_ZITADEL
 TOKEN_DAYS = 7
 STEP_S = 120.0
@@ -90,15 +91,38 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
         door.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
         if not knows_issuer:
             issuer = _own_issuer(door.http, issuer)
-        door.http.headers.update({"host": urlsplit(issuer).netloc, "x-forwarded-proto": urlsplit(issuer).scheme})
+        door.http.headers.update(_headers_for(issuer))
         token = admin.token or require(
             lambda: _token_for(admin.key, door.http, issuer), STEP_S, f"ZITADEL accepts the key in {admin.source}", 1.0
         )
-        expires = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=TOKEN_DAYS)
+        if (earlier := _secrets.read(api, part.namespace, ACCOUNT)).get(zitadel_setup.TOKEN_ID):
+            _revoke(door.http, earlier)  # once it is replaced, `disallow` could not find it
         setup = zitadel_setup._guest_setup(door.http, token, STEP_S)
-        account = setup.run(*_users(api, part.namespace), f"{expires:%Y-%m-%dT%H:%M:%SZ}")
+        account = setup.run(*_users(api, part.namespace), zitadel_setup.in_days(TOKEN_DAYS))
+    account |= _secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
     _secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
     return {"secret": ACCOUNT, "issuer": issuer}
+
+
+def revoke(api: Api, part: Part, held: dict[str, str]) -> None:
+    """Revoke the token among the values of the Secret ACCOUNT. That needs no administrator."""
+    if not (server := _ready(api, part)):
+        raise PlatformError("no pod of ZITADEL is ready")
+    issuer = part.written["issuer"]
+    with _pods.opened(api, part, server, urlsplit(issuer).hostname or "") as door:
+        door.http.headers.update(_headers_for(issuer))
+        _revoke(door.http, held)
+
+
+def _revoke(http: httpx.Client, held: dict[str, str]) -> None:
+    try:
+        zitadel_setup.revoke(http, *(held[key] for key in TOKEN_KEYS))
+    except zitadel_setup.Refused as refusal:
+        raise PlatformError(f"ZITADEL does not revoke its token: {refusal}") from None
+
+
+def _headers_for(issuer: str) -> dict[str, str]:
+    return {"host": urlsplit(issuer).netloc, "x-forwarded-proto": urlsplit(issuer).scheme}
 
 
 def _ready(api: Api, part: Part) -> Member | None:

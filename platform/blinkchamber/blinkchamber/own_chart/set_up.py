@@ -98,7 +98,8 @@ class SetUp:
             lines.append(
                 f"in ZITADEL, as the administrator in {_zitadel.administrator(self._api, part).source}: "
                 f"{_zitadel.USERS} test users, a project with an application, "
-                f"and a machine user whose token can log in as anyone for {_zitadel.TOKEN_DAYS} days"
+                f"and a machine user whose token can log in as anyone, "
+                f"until `chaosblink disallow` or for {_zitadel.TOKEN_DAYS} days"
             )
             lines.append(f"the Secret {part.namespace}/{_zitadel.ACCOUNT}")
         return lines
