@@ -73,17 +73,20 @@ def describe(
 @click.command()
 @name_option
 @platform_option
-def check(name: str, file: Path | None) -> None:
+@click.option("--yes", is_flag=True, help="Send the requests of `paths` and `locustfile` without asking.")
+def check(name: str, file: Path | None, yes: bool = False) -> None:
     """Try a platform file without any fault, as every run does first.
 
     Every server must answer, writes must reach the leader, and the scratch data must be removable. Each problem gets
     one line with its remedy (exit code 2). In a cluster, `chaosblink allow` comes first.
+
+    It asks before it sends requests that may write to your application, and remembers the answer.
     """
     if not file:
         raise PlatformError("name the file with --platform FILE; `chaosblink describe` prints a first one")
     from chaosblink.runs import from_file
 
-    sys.exit(from_file.check(name, file, progress()))
+    sys.exit(from_file.check(name, file, progress(), yes))
 
 
 @click.command()

@@ -86,6 +86,13 @@ class Advice:
         """Return what the user must do for a server that is not in service; empty if it may return by itself."""
         return next((step for pattern, step in self.helps.items() if re.search(pattern, why)), "")
 
+    def hazard(self, output_of: Callable[[list[str]], str]) -> str:  # noqa: ARG002
+        """Return what else a server's fault may harm, as the rest of a sentence about it; empty if nothing.
+
+        `output_of` runs a command in the server's container or on its machine.
+        """
+        return ""
+
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:  # noqa: ARG002
         """Yield a sentence for each of `Store.settings` that explains a failure."""
         yield from ()

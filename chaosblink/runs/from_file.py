@@ -26,8 +26,8 @@ from chaosblink.judgement.recorded_run import WORDS
 from chaosblink.judgement.rule_results import FAIL
 from chaosblink.platforms import in_cluster, open_target, platform_file
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.hosts import consent
-from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.platforms.hosts import consent, locks
+from chaosblink.platforms.hosts.target import HostsTarget, state_of
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
@@ -111,15 +111,20 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         return _tried_and_run(target, chosen, options, progress, earlier)
 
 
-def check(name: str, file: Path, progress: Progress) -> int:
-    """Try the file without a fault, and return the exit code of `chaosblink check`."""
+def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
+    """Try the file without a fault, and return the exit code of `chaosblink check`.
+
+    With `yes`, requests that write to the user's application are listed and sent without a question.
+    """
     parts = platform_file.read(file)
     if len(usable(parts)) < len(parts):
         _refuse_if_nothing_runs(file, parts, resolver.choose(Options(), parts), "tried")
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
-        return from_job.check(name, file, parts, progress)
+        return from_job.check(name, file, parts, progress, yes)
+    if not parts.in_cluster:
+        consent.to_requests(parts, state_of(file), yes)
     with nullcontext(_of_this_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
         default = resolver.choose(Options(), target.parts).possible
         with scratch.renewed(target), target.hold(), passwords.tried_once():
@@ -195,9 +200,10 @@ def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) 
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         Guardian(target.state, lambda: target).forget()
-        target.check_found(injects)
-        target.services()
-        yield target
+        with locks.of_servers(target):  # first, because another run may have stopped a server
+            target.check_found(injects)
+            target.services()
+            yield target
 
 
 def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:

@@ -11,6 +11,8 @@ from pathlib import Path
 import click
 
 from chaosblink import _traits, text_files
+from chaosblink.platforms.hosts import consent
+from chaosblink.platforms.hosts.target import state_of
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
@@ -68,11 +70,12 @@ def run(
     return brought_back(*jobs.follow(api, job, folder, progress, amend), earlier)
 
 
-def check(name: str, file: Path, parts: Parts, progress: Progress) -> int:
+def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
     """Try the file in a Job, and return the exit code."""
     files = locustfiles.named_in(file, parts) | {GRANTED: b""}
     api = connect(name)
     selected = _allowed(api, parts, file)[0]
+    consent.to_requests(parts, state_of(file), yes, api.cluster)
     return DescribedJob(api, usable(parts, progress), [], selected, "", "check", files).run_and_remove(click.echo)
 
 

@@ -1,17 +1,23 @@
-"""Lists the servers that a run may break, and asks before the first fault."""
+"""Lists the servers that a run may break and the requests that may write to an application, and asks first."""
 
 from __future__ import annotations
 
 import json
+import re
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from pathlib import Path
 
 import click
 
-from chaosblink import _traits
+from chaosblink import _traits, components
+from chaosblink.components.other_servers import is_other
+from chaosblink.history import READ_BACK
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
+from chaosblink.platforms.platform_file import Parts
 from chaosblink.platforms.server_keys import READY
 from chaosblink.state import write_private
 
@@ -20,6 +26,7 @@ BY_PLACE = {
     MACHINES: "To cut off a machine, all its programs lose the network, except for this ssh login and network disks.",
 }
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
+_REQUESTS = "allowed-requests.json"
 
 
 def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
@@ -29,8 +36,9 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     """
     servers, file = _servers_and_commands(target), target.state / "allowed.json"
     needed = set() if target.parts.managed else {kind for kind in kinds if not _traits.of(kind).basic} - {FAILOVER}
-    stored = set(json.loads(file.read_text(encoding="utf-8"))) if file.exists() else set()
+    stored = _stored(file)
     if {*servers, *_lines(needed)} <= stored:
+        to_requests(target.parts, target.state, yes)
         return
     places = {part.place for part in target.parts.values()}
     faults = (
@@ -48,10 +56,55 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:
         click.echo(f"If this run dies or loses its connection, a timer ends each fault after at most {ttl_s:g} s.")
+    _tell_of_requests(requests := _requests(target.parts))
+    _ask(yes)
+    _store(target.state / _REQUESTS, requests)
+    earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
+    _store(file, {*earlier, *servers, *_lines(listed | needed)})
+
+
+def to_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
+    """Raise PlatformError unless the user agrees to the requests that may write, or has agreed to them before."""
+    requests = [f"{line}, in cluster {cluster}" if cluster else line for line in _requests(parts)]
+    if {*requests} <= (stored := _stored(state / _REQUESTS)):
+        return
+    _tell_of_requests(requests)
+    _ask(yes)
+    with suppress(OSError):  # a check in a cluster needs no state folder; without one, it asks again
+        state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        _store(state / _REQUESTS, {*stored, *requests})
+
+
+def _requests(parts: Parts) -> list[str]:
+    """Return a line for each path that may write, and for the locustfile. A URL's login and query may be secret."""
+    lines = []
+    for name, path in parts.paths.items():
+        method = path.get("method", "POST" if "body" in path else "GET")
+        if method.upper() not in ("GET", "HEAD") or READ_BACK in path:
+            lines.append(f"paths.{name}: {method} {re.sub(r'(?<=//).*@|[?#].*', '', path['url'])}")
+    return lines + ([f"locustfile: every request of {parts.locustfile}"] if parts.locustfile else [])
+
+
+def _tell_of_requests(requests: list[str]) -> None:
+    if requests:
+        click.echo("These requests may write to your application, and what they write is not removed:")
+        click.echo("\n".join(f"  {line}" for line in requests))
+
+
+def _ask(yes: bool) -> None:
     if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
         raise PlatformError("nothing was changed; --yes allows it")
-    earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
-    write_private(file, json.dumps(sorted({*earlier, *servers, *_lines(listed | needed)})).encode())
+
+
+def _stored(file: Path) -> set[str]:
+    try:
+        return set(json.loads(file.read_text(encoding="utf-8")))
+    except OSError:
+        return set()
+
+
+def _store(file: Path, lines: Collection[str]) -> None:
+    write_private(file, json.dumps(sorted(lines)).encode())
 
 
 def _tell_of(kinds: Collection[str]) -> None:
@@ -61,11 +114,19 @@ def _tell_of(kinds: Collection[str]) -> None:
 
 def _servers_and_commands(target: HostsTarget) -> list[str]:
     lines = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+    lines += [] if target.parts.managed else _hazards(target)
     lines += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
     helps = {kind: part.written[AFTER_START] for kind, part in target.parts.items() if AFTER_START in part.written}
     lines += [f"{kind}: after a start, on this machine: {command}" for kind, command in helps.items()]
     checks = {kind: part.written[READY] for kind, part in target.parts.items() if READY in part.written}
     return lines + [f"{kind}: to see that it is ready: {command}" for kind, command in checks.items()]
+
+
+def _hazards(target: HostsTarget) -> Iterator[str]:
+    """Yield a line for each server whose faults can harm more than itself."""
+    for name, (kind, server) in target.servers.items():
+        if not is_other(kind) and (hazard := components.KNOWN[kind].advice().hazard(server.output_of)):
+            yield f"{kind}: {name} {hazard}"
 
 
 def _lines(kinds: set[str]) -> list[str]:

@@ -170,6 +170,9 @@ class Container(HostedServer):
     def described(self) -> str:
         return f"the {self.entry['engine']} container {self.name} on {self.host}"
 
+    def identities(self) -> list[str]:
+        return [self.inspected()["Id"]]
+
     def cannot(self, fault: str) -> str:
         found = self.inspected()
         if fault in ("kill", "stop"):

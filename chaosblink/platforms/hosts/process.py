@@ -53,6 +53,13 @@ class Process(HostedServer):
         commands = "".join(f"; {key}: {redacted(self._command(key))}" for key in keys)
         return f"the processes of {' and '.join(self._pid_files)} {where}{commands}"
 
+    def identities(self) -> list[str]:
+        machine = self.shell.run("identity").split()[0]
+        if "unit" in self.entry:
+            return [f"{machine} {self.shell.run('shown Id || :') or self._unit}"]  # a unit may have aliases
+        files = (self.shell.run(f"readlink -f {shlex.quote(file)} || :") or file for file in self._pid_files)
+        return [f"{machine} {file}" for file in files]
+
     def cannot(self, fault: str) -> str:
         needs_root = fault == "isolate" or "unit" in self.entry
         if needs_root and self.shell.run("id -u") != "0":

@@ -69,6 +69,10 @@ class HostedServer:
         """Return what a user agrees to before the first fault: the server, and every command that may run."""
         raise NotImplementedError
 
+    def identities(self) -> list[str]:
+        """Return what its host calls it, whichever names and addresses a platform file uses."""
+        return []
+
     def cannot(self, fault: str) -> str:
         """Return why `kill`, `stop`, `pause` or `isolate` is impossible; empty if it is possible."""
         raise NotImplementedError

@@ -51,6 +51,11 @@ def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
     return _servers.setdefault((name, json.dumps(entry, sort_keys=True)), SERVERS[place_of(entry)](name, entry))
 
 
+def state_of(file: Path) -> Path:
+    """Return the folder with the state of a platform file."""
+    return state_root() / "servers" / hashlib.sha256(os.fsencode(file.resolve())).hexdigest()[:16]
+
+
 def disconnect() -> None:
     """End this process's connections to all servers; the next command makes a new one."""
     for server in _servers.values():
@@ -81,8 +86,7 @@ class HostsTarget(FileTarget):
             if "ssh_config" in entry:
                 entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
             entries[kind] = entry | engine.find(entry) if part.place == CONTAINERS else entry
-        state = state_root() / "servers" / hashlib.sha256(os.fsencode(path)).hexdigest()[:16]
-        return cls(file.stem, state, shlex.join(["--platform", str(file)]), parts.content, entries)
+        return cls(file.stem, state_of(file), shlex.join(["--platform", str(file)]), parts.content, entries)
 
     @classmethod
     def reopened(cls, summary: Path) -> HostsTarget:

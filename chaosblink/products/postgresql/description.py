@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, _Likely
@@ -29,7 +29,7 @@ from chaosblink.components.entry import (
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 from chaosblink.environment import CALLERS
-from chaosblink.instances import Service
+from chaosblink.instances import PlatformError, Service
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql import _callers_settings, survey
@@ -341,9 +341,21 @@ MANAGED_BY, PATRONI = "managed by", "Patroni"
 PATRONI_SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name ~ '^Patroni'"
 """Patroni keeps a session on its server, and every account sees the names of sessions."""
 
+WATCHDOG = "/dev/watchdog"
+_HAS_WATCHDOG = 'ls -d "$1"* >/dev/null && { grep -qsa "[p]atroni" /proc/[0-9]*/cmdline || [ ! -r /proc/1/stat ]; }'
+"""Succeeds if there is a watchdog's device, and Patroni runs or other users' processes are hidden."""
+
 
 class PostgresqlAdvice(Advice):
     """Also explains lost writes."""
+
+    def hazard(self, output_of: Callable[[list[str]], str]) -> str:
+        """Ask the host, because Patroni's API does not tell whether it uses a watchdog. By default, it does."""
+        try:
+            output_of(["sh", "-c", _HAS_WATCHDOG, "sh", WATCHDOG])
+        except PlatformError:
+            return ""
+        return "has a watchdog, which may REBOOT THE WHOLE MACHINE when Patroni is killed or frozen"
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it, and a pooler's wait."""

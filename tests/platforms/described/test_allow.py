@@ -137,7 +137,7 @@ def test_a_failed_allow_of_our_platform_removes_its_labels_too(cluster):
     assert (cluster.allows("database"), cluster.allows("identity")) == (None, names.ALLOWED)
 
 
-def test_check_runs_as_a_job_and_passes_on_its_exit_code(cluster, monkeypatch):
+def test_check_runs_as_a_job_and_asks_before_it_writes_to_an_application(cluster, monkeypatch):
     def run(job, _say):
         [box] = cluster.applied[f"Job/chaosblink/{job.name}"]["spec"]["template"]["spec"]["containers"]
         assert box["command"] == ["chaosblink", "check", "--platform", "/etc/chaosblink/values/platform"]
@@ -152,6 +152,15 @@ def test_check_runs_as_a_job_and_passes_on_its_exit_code(cluster, monkeypatch):
     result = CliRunner().invoke(main, ["check", "--context", CONTEXT, "--platform", str(cluster.shop.file)])
     assert (result.exit_code, result.output) == (2, "")
     assert not [key for key in cluster.applied if key.startswith("Job/")]
+
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(cluster.shop.file.parent / "state"))
+    with cluster.shop.file.open("a") as file:
+        file.write("\npaths: {orders: {url: 'http://web.shop/orders', body: a}}")
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.job.Job.run", lambda *_: 0)
+    words = ["check", "--context", CONTEXT, "--platform", str(cluster.shop.file)]
+    refused, agreed, again = (CliRunner().invoke(main, [*words, *more]) for more in ([], ["--yes"], []))
+    assert (refused.exit_code, agreed.exit_code, again.exit_code, again.output) == (2, 0, 0, "")
+    assert f"paths.orders: POST http://web.shop/orders, in cluster {CONTEXT}" in refused.output
 
 
 @pytest.mark.parametrize("openshift", [True, False])

@@ -22,7 +22,7 @@ def refusal(command, folder, content, caller):
     more = ["--output", folder / "out"] if command == "conformance" else []
     done = chaosblink(*command.split(), "--platform", written(folder, content), *more)
     said = done.stdout + done.stderr
-    assert done.returncode and "correct the account" in said, said
+    assert (done.returncode > 0, "correct the account" in said) == (True, True), said
     return said
 
 
