@@ -18,7 +18,7 @@ import redis
 from chaosblink import components
 from chaosblink.cli import _conformance
 from chaosblink.clients.spec import Spec
-from chaosblink.components import _own_machine
+from chaosblink.components import _own_machine, passwords
 from chaosblink.components._discovery import Member, seen_from_here
 from chaosblink.components.entry import _NAMES, CA
 from chaosblink.components.rules import NotChecked
@@ -339,6 +339,15 @@ def test_a_members_api_is_checked_like_the_named_one(tmp_path, name, said, login
     assert len(sent) == logins
 
 
+def test_a_files_login_that_one_patroni_refuses_reaches_no_other():
+    service = Service(settings={"patroni_username": "reader", "patroni_password": "stale"})
+    with web({"/patroni": 401}) as (first, sent), web({"/patroni": 401}) as (second, also), passwords.tried_once():
+        for port in (first, second, first):
+            with pytest.raises(NotChecked, match="refuses the login"):
+                apis.ask(service, "patroni", apis.Address(port, HERE), "/patroni")
+    assert (len(sent), also) == (1, [])
+
+
 def vault(health, *addresses):
     """Return the pages of a server with `redact_addresses`."""
     nodes = [
@@ -453,8 +462,8 @@ def test_a_users_password_is_not_tried_for_the_default_user(sets, caller, tmp_pa
 
 @needs_redis
 def test_one_master_hides_no_other(sets, tmp_path):
-    passwords = {"a": "another", "b:1": PASSWORD, "c;": PASSWORD, "d": PASSWORD}
-    port = sets.start(PASSWORD, **{name: sets.start(password) for name, password in passwords.items()})
+    masters = {"a": "another", "b:1": PASSWORD, "c;": PASSWORD, "d": PASSWORD}
+    port = sets.start(PASSWORD, **{name: sets.start(password) for name, password in masters.items()})
     found = answer(tmp_path, "--from", f"redis://{HERE}:{port}")
     assert {each["cluster"]: each["exit_code"] for each in found["clusters"]} == {"a": 2, "b:1": 1, "c;": 2, "d": 1}
 
