@@ -233,7 +233,7 @@ backend redis-$1
   mode tcp
   retries 0
   timeout server 1h
-  server $1 $2:6379 track redis-own-$1/$1 on-marked-down shutdown-sessions
+  server $1 $2:6379 track redis-own-$1/$1 on-marked-down shutdown-sessions$RESOLVE
 CFG
 }
 
