@@ -111,12 +111,17 @@ timezone = 'UTC'
 log_timezone = 'UTC'
 $(secured)
 CONF
+  if leaves_md5; then write_hba md5; else write_hba "$PG_AUTHENTICATION"; fi
+}
+
+# write_hba METHOD
+write_hba() {
   cat >"$PGDATA_DIR/pg_hba.conf" <<CONF
-host all         all    127.0.0.1/32     $PG_AUTHENTICATION
-host all         all    samehost         $PG_AUTHENTICATION
-host all         all    $ALLOWED_NETWORK $PG_AUTHENTICATION
-host replication repmgr samehost         $PG_AUTHENTICATION
-host replication repmgr $ALLOWED_NETWORK $PG_AUTHENTICATION
+host all         all    127.0.0.1/32     $1
+host all         all    samehost         $1
+host all         all    $ALLOWED_NETWORK $1
+host replication repmgr samehost         $1
+host replication repmgr $ALLOWED_NETWORK $1
 CONF
 }
 

@@ -3,12 +3,14 @@
 # has lost its primary for good, and promotes if repmgrd cannot. It ends when the instance must restart; sourced.
 
 guard() {
-  local state since=$SECONDS reason="" now others
+  local state since=$SECONDS reason="" now others has_md5=""
   trap - TERM INT
   others=$(other_names | wc -l)
+  ! leaves_md5 || has_md5=yes
   while pause 1; do
     local_state || continue
     state=$ANSWER
+    [[ -z $has_md5 ]] || ! leave_md5 "$state" || has_md5=""
     case $state in
       # One missing standby cannot commit without the others, so asking for it would only slow down returning clients.
       "primary $others" | "primary $((others > 1 ? others - 1 : others))")

@@ -22,7 +22,7 @@ fi
 umask 0077
 mkdir -p "$DATA"
 cd "$DATA"
-for part in settings peers session vote configure bootstrap rejoin guard hand-over serve role; do
+for part in settings peers session vote configure md5 bootstrap rejoin guard hand-over serve role; do
   # shellcheck source=/dev/null
   source "$FILES/$part.sh"
 done
