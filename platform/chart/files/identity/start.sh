@@ -100,7 +100,11 @@ export LOGIN_CLIENT_TOKEN_FILE="$VAULT_SECRETS_DIR/login-client-token"
 export USER_PASSWORD_FILE="$VAULT_SECRETS_DIR/user-password"
 if [ -n "${TRUSTED_CA-}" ]; then
     export CERTIFICATE_FILE="$TLS/tls.crt" KEY_FILE="$TLS/tls.key"
-    "$FILES/on-renewal.sh" kill -HUP $$ &
+    if [ "${IDENTITY_PRODUCT-}" = zitadel ]; then
+        "$FILES/on-renewal.sh" "${PYTHON:-python3}" "$FILES/zitadel.py" $$ &
+    else
+        "$FILES/on-renewal.sh" kill -HUP $$ &
+    fi
 fi
 say "secrets are here, starting ${INSTANCE:-identity}"
 [ "${IDENTITY_PRODUCT-}" != zitadel ] || exec "${PYTHON:-python3}" "$FILES/zitadel.py"

@@ -2,6 +2,8 @@
 
 The first node that finds a new database, or one of another version, sets it up. On a new one, that node stores a token
 of the administrator in $DATA/admin-token, with which the installer creates users and applications.
+
+With a process id as its argument, it ends that ZITADEL instead, which reads certificates only when it starts.
 """
 
 from __future__ import annotations
@@ -9,11 +11,12 @@ from __future__ import annotations
 import json
 import os
 import secrets
+import signal
 import subprocess
 import sys
 import time
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -24,7 +27,7 @@ PROGRAM = "zitadel"
 SECRET_SETTINGS, MASTERKEY = "secret-settings.yaml", "masterkey"
 """Private files in $DATA, where ZITADEL runs. They keep the secrets out of its environment."""
 CONFIG = ["--config", str(Path(__file__).with_name("zitadel.yaml")), "--config", SECRET_SETTINGS]
-SERVING = [*CONFIG, "--masterkeyFile", MASTERKEY, "--tlsMode", "external"]
+SERVING = [*CONFIG, "--masterkeyFile", MASTERKEY, "--tlsMode", "enabled" if os.getenv("TRUSTED_CA") else "external"]
 ALWAYS = {
     "ZITADEL_MACHINE_IDENTIFICATION_WEBHOOK_ENABLED": "false",
     "ZITADEL_SERVICEPING_ENABLED": "false",
@@ -35,6 +38,8 @@ GARBAGE = {"GOGC": "400", "GOMEMLIMIT": "768MiB"}
 """ZITADEL's heap is small, so with Go's default a tenth of its CPU time would go into collecting garbage."""
 LOCK = 0x7A697461
 """Key of the advisory lock under which one node at a time sets up the database."""
+RESTART_LOCK, RESTART_GAP_S = LOCK + 1, 15
+"""A node holds this lock for so many seconds before it restarts, so that the previous one is back by then."""
 UNFINISHED = "ZITADEL's set-up has begun"
 EVERY_S = 0.5
 """Seconds between the attempts to reach the database and get its lock."""
@@ -69,10 +74,25 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
     # A node derives the ids that it generates from its private address or, if it has none, from POD_IP.
     return {
         **{f"ZITADEL_{name}": text for name, text in derived.items()},
+        **_secured(passed),
         **GARBAGE,
         **passed,
         "POD_IP": passed["ADDRESS"],
         **ALWAYS,
+    }
+
+
+def _secured(passed: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables for TLS with clients, PostgreSQL and Redis; none if the platform's servers use no TLS."""
+    if not (ca_file := passed.get("TRUSTED_CA")):
+        return {}
+    return {
+        "ZITADEL_TLS_CERTPATH": passed["CERTIFICATE_FILE"],
+        "ZITADEL_TLS_KEYPATH": passed["KEY_FILE"],
+        "ZITADEL_DATABASE_POSTGRES_USER_SSL_MODE": "verify-full",
+        "ZITADEL_DATABASE_POSTGRES_USER_SSL_ROOTCERT": ca_file,
+        "ZITADEL_CACHES_CONNECTORS_REDIS_ENABLETLS": "true",
+        "SSL_CERT_FILE": ca_file,  # the cache has no setting for its CA; Go still reads the system's folder of CAs
     }
 
 
@@ -147,6 +167,18 @@ def _note(database: psycopg.Connection, text: str) -> None:
     database.execute(sql.SQL("COMMENT ON DATABASE zitadel IS {}").format(text))
 
 
+def end_in_turn(pid: int, environment: Mapping[str, str]) -> None:
+    """End ZITADEL when it is this node's turn, or at once without a database. Its supervisor starts it again."""
+    with ExitStack() as stack:
+        with suppress(psycopg.Error):
+            database = stack.enter_context(_connect(environment))
+            while not _value(database, f"SELECT pg_try_advisory_lock({RESTART_LOCK})"):
+                time.sleep(EVERY_S)
+            time.sleep(RESTART_GAP_S)
+        print("identity start: restarting ZITADEL for a renewed certificate", file=sys.stderr)
+        os.kill(pid, signal.SIGTERM)
+
+
 def main() -> None:
     """Wait for the database, set it up if necessary, and become ZITADEL."""
     environment, deadline = variables(os.environ), time.monotonic() + WITHIN_S
@@ -165,4 +197,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    if sys.argv[1:]:
+        end_in_turn(int(sys.argv[1]), variables(os.environ))
+    else:
+        main()
