@@ -1,5 +1,6 @@
 # One set of values for both targets; the owner's keys where the owner's document names one.
 # `env` goes unchanged to the component's start script, which explains each variable.
+# Local and kind platforms get values-cheap.yaml on top of these.
 zitadel:
   enabled: true # false where a real ZITADEL is installed beside this chart (platform/upstream)
   program: "" # `release`, or the path of ZITADEL's program, to run it in place of the stand-in (docs/guides/zitadel.md)
@@ -7,7 +8,7 @@ zitadel:
   replicaCount: 2
   podDisruptionBudget: {minAvailable: 1}
   env:
-    BCRYPT_COST: "4" # ZITADEL's default is 14, which one core manages 0.6 times a second; shown in the report
+    BCRYPT_COST: "12" # each step doubles the CPU time of a login; ZITADEL's default is 14; shown in the report
     SEED_USERS: "50"
     DATABASE_MAX_OPEN_CONNS: "5" # ZITADEL's default is 10; on two cores, opening them delays the logins after a failover
 vault:
@@ -29,11 +30,11 @@ postgresql-ha:
     replicaCount: 3
     env:
       PG_SYNCHRONOUS_COMMIT: "on"
-      PG_AUTHENTICATION: md5 # on two cores; the reason is in files/postgresql/settings.sh
+      PG_AUTHENTICATION: scram-sha-256
   pgpool:
     replicaCount: 2
     env:
-      PG_AUTHENTICATION: md5
+      PG_AUTHENTICATION: scram-sha-256
       # Seconds. PgPool's own checks are rare, because each is a new login. Its follower watches the primary.
       PGPOOL_HEALTH_CHECK_PERIOD: "3600"
       PGPOOL_SR_CHECK_PERIOD: "3600"
@@ -46,6 +47,7 @@ redis:
   env: {}
   sentinel:
     enabled: true
+    auth: true # the Sentinels require Redis's password
     replicaCount: 3
     env: {}
 edge:
@@ -150,7 +152,7 @@ servers:
     replicaCount: 2
     secrets: [mail-password, redis-password, user-password, webmail-key, videoapp-mail-password]
     reaches: [edge:5432, edge:6379, postfix:10025, dovecot:143, mailfront:465]
-    env: {SEED_USERS: "50", BCRYPT_COST: "4"} # the same values as identity's
+    env: {SEED_USERS: "50", BCRYPT_COST: "12"} # the same values as identity's
   # The Longhorn stand-in, and what lives on its volume.
   replica: {part: storage, onlyOn: local, port: 10809, replicaCount: 3}
   volume: {part: storage, onlyOn: local, port: 9501, replicaCount: 1, reaches: [replica:10809]}
@@ -212,8 +214,7 @@ tls:
   caChecksum: "" # a change replaces all pods; set by the installer, which keeps it when the CA was only renewed
   certManager: true # let the cluster's cert-manager, if there is one, renew the certificates; Vault signs
   certificates: [] # those it renews; set by the installer
-  everywhere: false # true: identity, PostgreSQL, PgPool, Redis and Sentinel also use TLS. A login through PgPool then costs
-  # a third more CPU time, which two cores do not have.
+  everywhere: true # local as well; false: identity, PostgreSQL, PgPool, Redis and Sentinel use no TLS
 injector:
   enabled: true
   replicaCount: 2

@@ -260,7 +260,7 @@ def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> N
 
 
 def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> None:
-    """The document's `redis-cli ping` has no password; only Sentinels, which hold no data, answer it."""
+    """The document's `redis-cli ping` has no password."""
     for instance in deployed(target, "redis"):
         with pytest.raises(AuthenticationError), connection(instance.address, instance.port, password=None) as asked:
             asked.ping()

@@ -51,7 +51,7 @@ def test_logs_of_a_database_server_are_there(kubectl: Kubectl) -> None:
 
 
 def test_the_sentinels_name_every_master(target: Target, kubectl: Kubectl) -> None:
-    command = ("redis-cli", "-p", "26379", "sentinel", "masters")
+    command = ("/files/ask-sentinel.sh", "5", "localhost", "sentinel masters")
     said = kubectl("exec", "-n", "database", "redis-sentinel-0", "--", *command).split()
     named = {said[place + 1] for place, word in enumerate(said[:-1]) if word == "name"}
     assert named == {f"set-{number + 1}" for number in {i.ordinal for i in target.instances("redis")}}

@@ -129,6 +129,10 @@ class Helm:
         """Return the values of a revision without the chart's defaults; by default those of the newest."""
         return self._get("values", f"--revision={revision or 0}")
 
+    def all_values(self) -> Values:
+        """Return the values of the newest revision with the defaults of the chart that it was made from."""
+        return self._get("values", "--all")
+
     def install(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
         """Install a chart, which is a folder, or a name with the option `--repo`."""
         self._run("install", self.name, chart, *_waiting(within, wait), *options, values=values)

@@ -16,6 +16,8 @@ optionally: "place" its working directory, "files" the component whose files it 
 {{/* PATH starts with a redis-cli that uses TLS. Certificates have no pod addresses, so only their CA is checked. */}}
 {{- $trusting := ternary (dict "TRUSTED_CA" "/tls/ca.crt" "PGSSLMODE" "verify-ca" "PGSSLROOTCERT" "/tls/ca.crt"
   "PATH" "/files:/opt/venv/bin:/usr/lib/postgresql/15/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin") dict $everywhere -}}
+{{- $asksSentinels := has .component (list "sentinel" "redis" "edge" "prometheus") -}}
+{{- $auth := ternary (dict "SENTINEL_AUTH" "true") dict (and $asksSentinels ($values.redis.sentinel.auth | default false)) -}}
 metadata:
   labels:
     {{- include "blinkchamber.selector" . | nindent 4 }}
@@ -74,7 +76,7 @@ spec:
       env:
         - {name: INSTANCE, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: ADDRESS, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-        {{- range $name, $value := merge (deepCopy (.env | default dict)) (dict "DATA" "/data" "FILES" "/files" "SECRETS" "/secrets" "TLS" "/tls" "HOME" "/data" "LANG" "C.UTF-8") $trusting }}
+        {{- range $name, $value := merge (deepCopy (.env | default dict)) (dict "DATA" "/data" "FILES" "/files" "SECRETS" "/secrets" "TLS" "/tls" "HOME" "/data" "LANG" "C.UTF-8") $trusting $auth }}
         - {name: {{ $name }}, value: {{ $value | quote }}}
         {{- end }}
         {{- with .envFrom }}

@@ -6,6 +6,7 @@
 {{- $env := merge (deepCopy .Values.redis.sentinel.env) (dict "PEERS" (include "blinkchamber.sentinelPods" $)
   "MASTERS" (join " " $sets) "REPLICAS" (include "blinkchamber.redisReplicaPods" $)
   "SENTINEL_HOSTNAMES" "yes" "EXTRA_BIND" "127.0.0.1") -}}
+{{- include "blinkchamber.refuseSwitch" $ -}}
 {{ include "blinkchamber.filesMap" $sentinel }}
 ---
 {{ include "blinkchamber.account" $sentinel }}

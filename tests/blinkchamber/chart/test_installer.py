@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import datetime
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
@@ -124,15 +123,6 @@ def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kep
     assert base64.b64decode(kept.secrets["ingress", "edge-tls"]["tls.key"]) == (tmp_path / "tls.key").read_bytes()
 
 
-def test_tls_cannot_be_switched_on_while_the_platform_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
-    monkeypatch.setattr(Release, "chosen_values", lambda _: {})
-    release = Release.__new__(Release)
-    release.api = SimpleNamespace(cluster="kind-x")
-    with pytest.raises(PlatformError, match="install it again"):
-        release.upgrade({"tls": {"everywhere": True}})
-
-
 @pytest.fixture
 def volumes(api: Api, monkeypatch: pytest.MonkeyPatch) -> list[dict]:
     """Return the volumes of Vault on a kind cluster, to which a test may add."""
@@ -191,7 +181,7 @@ def test_kind_gets_its_values_and_overrides_come_last() -> None:
     assert values("kind-x", (), None)["scheduling"] == {"avoidSuiteNode": True, "tolerateControlPlane": True}
     chosen = values("kind-x", ("scheduling.avoidSuiteNode=false", "zitadel.replicaCount=3"), None)
     assert chosen["scheduling"] == {"avoidSuiteNode": False, "tolerateControlPlane": True}
-    assert chosen["zitadel"] == {"replicaCount": 3, "env": {"GOMAXPROCS": "1"}}
+    assert chosen["zitadel"] == {"replicaCount": 3, "env": {"GOMAXPROCS": "1", "BCRYPT_COST": "4"}}
     assert values("production", (), None) == {}
     assert values("kind-x", ("edge.replicaCount=3",), None, upgrade=True) == {"edge": {"replicaCount": 3}}
 

@@ -155,6 +155,18 @@ def test_a_sentinel_follows_the_current_tls_setting(
     assert [line for line in said if "port " in line and "sentinel" not in line] == told
 
 
+@pytest.mark.parametrize(("auth", "told"), [("", []), ("true", ['requirepass "swordfish"'])])
+def test_a_sentinel_follows_the_current_password_setting(
+    render: Render, tmp_path: Path, show: Path, auth: str, told: list[str]
+) -> None:
+    """Sentinel stores its default user in the file, and that line would win."""
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / "sentinel.conf").write_text('requirepass "old"\nuser default on nopass ~* &* +@all\n')
+    variables = env(pod_templates(render(""))["redis-sentinel"]) | {"SENTINEL_AUTH": auth}
+    said = start("sentinel", tmp_path, variables, INSTANCE="redis-sentinel-0", REDIS_SERVER=str(show)).splitlines()
+    assert [line for line in said if line.startswith(("requirepass", "user"))] == told
+
+
 def edge_with_names(render: Render, tmp_path: Path, **given: str) -> str:
     """What HAProxy is given in a cluster, once it has accepted it."""
     haproxy = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
@@ -170,13 +182,14 @@ def edge_with_names(render: Render, tmp_path: Path, **given: str) -> str:
 
 def test_haproxy_accepts_names_that_do_not_resolve_yet(render: Render, tmp_path: Path) -> None:
     said = edge_with_names(render, tmp_path)
-    node = "zitadel-nodes.identity.svc.cluster.local:8080 check resolvers dns resolve-prefer ipv4 init-addr none"
-    assert said.count(node) == 10
+    assert said.count("verifyhost identity check resolvers dns resolve-prefer ipv4 init-addr none") == 10
+    named = [line for line in said.splitlines() if line.startswith("  server ") and ".svc.cluster.local:" in line]
+    assert [line for line in named if "resolvers dns" not in line] == []
 
 
 def test_an_edge_begins_with_the_addresses_it_finds(render: Render, tmp_path: Path) -> None:
     """Without them it answers 503 until HAProxy has asked for the names itself."""
-    said = edge_with_names(render, tmp_path, IDENTITY_NODES="localhost")
+    said = edge_with_names(render, tmp_path, IDENTITY_NODES="localhost", TRUSTED_CA="")
     assert "server identity-1 localhost:8080 check resolvers dns resolve-prefer ipv4 init-addr 127.0.0.1,none" in said
     assert "server identity-2 localhost:8080 check resolvers dns resolve-prefer ipv4 init-addr none" in said
     assert "resolve-prefer ipv4 init-addr libc,none" in said

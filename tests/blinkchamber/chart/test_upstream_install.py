@@ -11,7 +11,7 @@ import httpx
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.chart.chart_values import complete
+from blinkchamber.chart.chart_values import cheap, complete, laid_over
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import Order
 from blinkchamber.cluster import generated, release, upstream, zitadel
@@ -159,7 +159,7 @@ def platform(kept: Cluster, api: Api, monkeypatch: pytest.MonkeyPatch) -> Simple
 
 
 def install(platform: SimpleNamespace, chosen: Json | None = None) -> None:
-    upstream.install_all(platform, chosen or {}, False, 600, lambda _: None)
+    upstream.install_all(platform, laid_over(cheap(), chosen or {}), False, 600, lambda _: None)
 
 
 def test_each_product_is_installed_after_its_prerequisites(platform: SimpleNamespace, kept: Cluster) -> None:
@@ -255,7 +255,7 @@ def test_a_missing_token_of_the_administrator_is_named(platform: SimpleNamespace
 
 def test_a_vault_that_is_set_up_by_hand_has_no_role_for_it(platform: SimpleNamespace, kept: Cluster) -> None:
     said: list[str] = []
-    upstream.install_all(platform, {"vault": {"setup": {"enabled": False}}}, False, 600, said.append)
+    upstream.install_all(platform, cheap() | {"vault": {"setup": {"enabled": False}}}, False, 600, said.append)
     assert "set-up" not in kept.done
     assert said[-1].endswith("the suite cannot log in")
 

@@ -17,7 +17,7 @@ from tests.support.running.commands import CHAOSBLINK, SMALL, Cli
 VALUES = {
     "core": SMALL,
     "watched": "mail.enabled=false,storage.enabled=false",
-    "whole": "tls.everywhere=true",
+    "whole": "tls.everywhere=true,redis.sentinel.auth=true",
 }
 """By folder."""
 PRODUCT = ["--set=vault.product=vault"] if os.environ.get("CI") else []

@@ -146,11 +146,11 @@ def with_sentinels(servers: Set, **more: str) -> Set:
     return servers
 
 
-def ask_sentinel(address: str, command: str) -> Any:
-    with connection(address, 26379, None) as asked:
+def ask_sentinel(address: str, command: str, password: str | None = None) -> Any:
+    with connection(address, 26379, password) as asked:
         return asked.execute_command(f"SENTINEL {command}", "set-1")
 
 
-def knows_all(address: str) -> bool:
-    seen = ask_sentinel(address, "MASTER")
+def knows_all(address: str, password: str | None = None) -> bool:
+    seen = ask_sentinel(address, "MASTER", password)
     return (seen["num-slaves"], seen["num-other-sentinels"]) == (1, 2)

@@ -103,6 +103,19 @@ def complete(chosen: Values) -> Values:
     return values
 
 
+def cheap() -> Values:
+    """Return the values that local and kind platforms get in place of the chart's safe ones."""
+    return dict(yaml_files.read_yaml(CHART / "values-cheap.yaml"))
+
+
+def security_of(deployed: Values, keys: Values | None = None) -> Values:
+    """Return what all values of a release say for the keys of `cheap`. Without a key, it behaves as the cheap value."""
+    return {
+        key: security_of(deployed.get(key) or {}, inner) if isinstance(inner, dict) else deployed.get(key, inner)
+        for key, inner in (cheap() if keys is None else keys).items()
+    }
+
+
 def laid_over(below: Values, above: Values, by_element: bool = False) -> Values:
     """Merge two trees of values; `above` wins. A null stays, because it removes a default of the chart.
 

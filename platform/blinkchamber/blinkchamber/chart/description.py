@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from blinkchamber.chart import capacity, stand_ins
 from blinkchamber.components import ALL, identity, vault
 from blinkchamber.components.postgresql import Postgresql
+from blinkchamber.components.redis import Redis, sentinels_have_password
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
 from chaosblink.platforms.interface import Target
@@ -34,7 +35,7 @@ def services(target: Target) -> Services:
         "postgresql": Service(*entrance(target, "postgresql"), account, files(**Postgresql.secrets)),
         "vault": Service(*entrance(target, "vault"), raft, ca | role),
         "redis": Service(*entrance(target, "redis-master"), cache | hand_over, files(password="redis-password")),
-        "sentinel": Service(),
+        "sentinel": Service(files=files(**Redis.secrets) if sentinels_have_password(target.settings) else {}),
         "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
     }
 

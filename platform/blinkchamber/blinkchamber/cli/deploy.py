@@ -89,7 +89,7 @@ def install(
 @within_option
 @values_options
 def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, within: int) -> None:
-    """Change values or images; all values given before stay (as `helm upgrade --reset-then-reuse-values`)."""
+    """Change values or images; all values given before stay, and so do TLS and the kinds of passwords."""
     from blinkchamber.cluster.release import Release, values
 
     chosen = values(context, overrides, images or kept_images(context), upgrade=True)

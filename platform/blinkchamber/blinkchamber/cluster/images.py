@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from blinkchamber.chart import vault_program, zitadel_program
-from blinkchamber.chart.chart_values import complete, overridden
+from blinkchamber.chart.chart_values import complete
 from blinkchamber.cluster.release import values as chosen
 
 
@@ -13,7 +13,7 @@ def variables(
     context: str, overrides: tuple[str, ...], progress: Callable[[str], None] = lambda _: None
 ) -> dict[str, str]:
     """Return the environment of the scripts that build them."""
-    values = complete(overridden({}, overrides))
+    values = complete(chosen(context, overrides, None))
     programs = {
         "ZITADEL": zitadel_program.for_image(values, progress),
         "HASHICORP_VAULT": vault_program.chosen(values, progress),

@@ -13,7 +13,7 @@ from typing import Any
 
 from blinkchamber import helm
 from blinkchamber.chart.capacity import fitting, here, said
-from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
+from blinkchamber.chart.chart_values import cheap, complete, laid_over, overridden, security_of, with_text_variables
 from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.chart.zitadel_program import refuse_unfit
 from blinkchamber.cluster import _vault_product, cert_manager, chart_names, generated, zitadel
@@ -21,6 +21,7 @@ from blinkchamber.cluster.chart_names import is_kind
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
 from blinkchamber.components.identity import runs_program
+from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.locations import CHART
 from chaosblink import text_files, yaml_files
@@ -66,7 +67,8 @@ def usual(context: str) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind(context):
         return {}
-    return laid_over(yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"), fitting(KIND, here()))
+    of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))
+    return laid_over(of_kind, fitting(KIND, here()))
 
 
 def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
@@ -137,18 +139,19 @@ class Release:
     def upgrade(self, chosen: dict[str, Any], within: int = WITHIN_S) -> None:
         """Upgrade to the local chart and its defaults, with the values given earlier and `chosen` on top.
 
-        Helm's --reuse-values would keep the deployed chart's defaults, so new defaults would have no effect.
+        Helm's --reuse-values would keep the deployed chart's defaults, so new defaults would have no effect. Only
+        the keys of values-cheap.yaml stay as they are deployed, because running servers and their clients rely on them.
         """
         if not self.helm_status():
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
-        before = laid_over(usual(self.api.cluster), self.chosen_values())
+        before = laid_over(laid_over(usual(self.api.cluster), security_of(self.all_values())), self.chosen_values())
         chosen = with_text_variables(laid_over(before, chosen))
         if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):  # as in a copy of values.yaml
             chosen = laid_over(chosen, {"vault": {"product": "vault"}})
-        if complete(chosen)["tls"]["everywhere"] != complete(before)["tls"]["everywhere"]:
+        if switched := [key for key, _ in sorted(_switches(chosen) - _switches(before))]:
             raise PlatformError(
-                "tls.everywhere cannot be changed while the platform runs, because servers are replaced one by one: "
-                "uninstall it without --purge and install it again, which keeps all data"
+                f"{' and '.join(switched)} cannot be changed while the platform runs, because servers are replaced one "
+                "by one: uninstall it without --purge and install it again, which keeps all data"
             )
         if is_hashicorp(chosen) != is_hashicorp(before):
             raise PlatformError(
@@ -226,6 +229,11 @@ class Release:
         """Return the values of this or an earlier revision, without the chart's defaults."""
         with _helm_errors("reading the values"):
             return self._helm.values(revision)
+
+    def all_values(self) -> dict[str, Any]:
+        """Return the values of this revision with the defaults of its own chart."""
+        with _helm_errors("reading the values"):
+            return self._helm.all_values()
 
     def workloads(self) -> list[Workload]:
         """Return all workloads with their wanted and ready pods."""
@@ -308,6 +316,13 @@ def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator
         pods = unready()
         reasons = f"; not ready: {'; '.join(pods)}" if pods else ""
         raise PlatformError(f"{what} of {RELEASE} failed: {error!s:.400}{reasons}") from None
+
+
+def _switches(chosen: dict[str, Any]) -> set[tuple[str, bool]]:
+    """Return the settings on which all running servers must agree, each with its key."""
+    whole = complete(chosen)
+    tls = bool(whole["tls"].get("everywhere"))
+    return {("tls.everywhere", tls), ("redis.sentinel.auth", sentinels_have_password(whole))}
 
 
 def _checksum(text: str) -> str:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
 from chaosblink.components.server import Findings
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, Services
 from chaosblink.products.redis import server
 
 if TYPE_CHECKING:
@@ -15,6 +15,11 @@ if TYPE_CHECKING:
 REJOIN_MS = 2000.0
 """A new master gets its lease once a majority of the Sentinels names it. They learn of it from the next hello message,
 which is sent at once, and again every 2 s."""
+
+
+def sentinels_have_password(values: dict[str, Any]) -> bool:
+    """Return whether the Sentinels require Redis's password."""
+    return bool(values.get("redis", {}).get("sentinel", {}).get("auth"))
 
 
 class Redis(server.Redis, Deployed):
@@ -62,9 +67,14 @@ class Redis(server.Redis, Deployed):
 
 
 class Sentinel(server.Sentinel, Deployed):
-    """They watch every set, and have no password."""
+    """They watch every set. With `redis.sentinel.auth`, they require Redis's password."""
 
     groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
+    secrets: ClassVar = Redis.secrets
+
+    def services(self) -> Services:
+        """Return no account if they have no password, because they would refuse one."""
+        return super().services() if sentinels_have_password(self._target.settings) else {}
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:

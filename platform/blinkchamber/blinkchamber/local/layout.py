@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber import components
-from blinkchamber.chart.chart_values import complete, overridden
+from blinkchamber.chart.chart_values import cheap, complete, overridden
 from blinkchamber.components.deployed import Group
 from blinkchamber.components.postgresql import pg_bin
+from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.local import network, unpacked
 from chaosblink.components import Server
 from chaosblink.environment import minimal
@@ -43,8 +44,8 @@ NEEDED = ("zitadel", "vault", "vault.setup", "edge")
 
 
 def load_values(overrides: tuple[str, ...] = ()) -> dict[str, Any]:
-    """Return the chart's values with overrides (see `chart_values.overridden`); PlatformError unless all are valid."""
-    values = complete(overridden({}, overrides) if overrides else {})
+    """Return a local platform's values with overrides (see `chart_values.overridden`); PlatformError if invalid."""
+    values = complete(overridden(cheap(), overrides))
     for part in NEEDED:
         if not value(values, f"{part}.enabled"):
             raise PlatformError(f"{part}.enabled=false: a local platform needs it; only a cluster can have another one")
@@ -215,6 +216,7 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
         "PATH": os.pathsep.join((*own, str(state / "bin"), system["PATH"])),
         "RUN_AS": run_as(instance),
         **(secured(home) if layout.speaks_tls_everywhere else {}),
+        **({"SENTINEL_AUTH": "true"} if sentinels_have_password(layout.values) else {}),
         **(through_the_edge(layout) if layout.uses_edge(instance.component) else {}),
         **layout.reached(instance.component),
         **components.ALL[instance.component].variables(layout, instance),

@@ -31,12 +31,21 @@ local function names_in(variable)
   return names
 end
 
+-- The command that logs in to a Sentinel; nil if they have no password. It is read now, before HAProxy changes its user.
+local sentinel_login
+if (os.getenv("SENTINEL_AUTH") or "") ~= "" then
+  local file = assert(io.open(os.getenv("SECRETS") .. "/redis-password"))
+  sentinel_login = 'AUTH "' .. file:read("*l") .. '"\r\n'
+  file:close()
+end
+
 -- Calls `talk` with a connection to a socket of start.sh's `kept`, and returns when that connection has failed.
-local function connected(name, timeout, talk)
+local function connected(name, timeout, talk, login)
   local socket = core.tcp()
   pcall(function()
     socket:settimeout(timeout)
     assert(socket:connect("unix@" .. name .. ".sock"))
+    if login then assert(socket:send(login) and socket:receive("*l") == "+OK") end
     while true do talk(socket) end
   end)
   socket:close()
@@ -70,7 +79,7 @@ for _, name in ipairs(sentinels) do
       connected("votes-" .. name, SENTINEL_TIMEOUT, function(socket)
         votes[name] = named_master(socket)
         wait_for_turn()
-      end)
+      end, sentinel_login)
       votes[name] = false
       core.msleep(ASK_EVERY_MS)
     end

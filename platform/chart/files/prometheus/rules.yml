@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning, component: redis}
         annotations:
           summary: "Sentinels name different masters of {{ $labels.master_name }}"
-          runbook: "redis-cli -p 26379 sentinel get-master-addr-by-name {{ $labels.master_name }} on each; sentinel reset on the odd one"
+          runbook: "/files/ask-sentinel.sh 2 localhost 'sentinel get-master-addr-by-name {{ $labels.master_name }}' on each; sentinel reset on the odd one"
       - alert: VaultNodeMissing
         expr: count(vault_core_active) < count(up{job="vault"}) or max(vault_autopilot_failure_tolerance) < 1
         for: 2m

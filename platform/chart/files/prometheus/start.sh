@@ -82,13 +82,17 @@ YAML
 # A job that only checks when a component's certificates expire, with a name of its own.
 ends() { job "$@" | sed "1s/: .*/: certificates-$1/"; }
 
-# The address and password of each server with one, as the exporter of Redis reads them; Sentinels have none.
+# The address and password of each server with one, as the exporter of Redis reads them.
 redis_passwords() {
-  local password server comma=''
+  local password server sentinel comma=''
   password=$(sed 's/[\\"]/\\&/g' "$SECRETS/redis-password")
   echo "{"
   for server in ${REDIS_SERVERS:-}; do
     echo "$comma\"$REDIS://${server#*=}:6379\": \"$password\""
+    comma=,
+  done
+  for sentinel in ${SENTINEL_AUTH:+${SENTINEL_SERVERS:-}}; do
+    echo "$comma\"$REDIS://${sentinel#*=}:26379\": \"$password\""
     comma=,
   done
   echo "}"

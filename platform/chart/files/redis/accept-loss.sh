@@ -7,7 +7,7 @@ set -eu
 
 left=$(majority)
 for sentinel in $SENTINELS; do
-  answer=$(timeout 2 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL SET "set-$SET" parallel-syncs 1) || true
+  answer=$("$FILES/ask-sentinel.sh" 2 "${sentinel#*=}" "SENTINEL SET set-$SET parallel-syncs 1") || true
   [ "$answer" != OK ] || left=$((left - 1))
 done
 if [ "$left" -gt 0 ]; then

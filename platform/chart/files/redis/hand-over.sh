@@ -80,7 +80,7 @@ may_lead() {
 
 leads() { has "$NEXT" role master; }
 
-ask_sentinel() { timeout 2 redis-cli -h "$1" -p 26379 SENTINEL "$2" "set-$SET"; }
+ask_sentinel() { "$FILES/ask-sentinel.sh" 2 "$1" "SENTINEL $2 set-$SET"; }
 
 fail_over() {
   for sentinel in $SENTINELS; do

@@ -71,10 +71,14 @@ sub command {
     die "\n";    # it is starting or frozen, or a Sentinel has closed its connections
 }
 
+sub password {
+    open my $file, '<', "$ENV{SECRETS}/redis-password" or die "cannot read the password: $!\n";
+    return <$file> =~ s/\n\z//r;
+}
+
 sub connected {
     my $socket = IO::Socket::UNIX->new(Peer => 'redis.sock', Timeout => 1) or die "\n";
-    open my $file, '<', "$ENV{SECRETS}/redis-password" or die "cannot read the password: $!\n";
-    command($socket, 'AUTH', <$file> =~ s/\n\z//r);
+    command($socket, 'AUTH', password());
     return $socket;
 }
 
@@ -84,9 +88,10 @@ sub ask {
     hang_up($sentinel) if $sentinel->{asked_at} and now() - $sentinel->{asked_at} > SILENT_S;
     return if $sentinel->{asked_at} or now() < $sentinel->{retry_at};
     my @client = ('redis-cli', '--csv', '-h', $sentinel->{address}, '-p', 26379);
+    my @login = $ENV{SENTINEL_AUTH} && !$sentinel->{pid} ? sprintf qq(AUTH "%s"\n), password() : ();
     $sentinel->{pid} //= open3($sentinel->{input}, $sentinel->{output}, undef, @client);
     @$sentinel{qw(asked_at heard)} = (now(), '');
-    syswrite $sentinel->{input}, join '', map {"SENTINEL $_\n"} @commands, "MASTER $set";
+    syswrite $sentinel->{input}, join '', @login, map {"SENTINEL $_\n"} @commands, "MASTER $set";
 }
 
 sub hang_up {
@@ -99,7 +104,7 @@ sub hang_up {
 sub hear {
     my ($sentinel) = @_;
     my $is_open = sysread $sentinel->{output}, $sentinel->{heard}, 65536, length $sentinel->{heard};
-    $sentinel->{heard} =~ s/^"OK"\n//;
+    $sentinel->{heard} =~ s/^(?:"OK"\n)+//;
     return if $is_open and $sentinel->{heard} !~ /\n/;
     if ($is_open and $sentinel->{heard} =~ /^"name",/) {
         $sentinel->{view} = { $sentinel->{heard} =~ /"([^"]*)"/g, at => delete $sentinel->{asked_at} };

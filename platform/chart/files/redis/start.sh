@@ -35,7 +35,7 @@ fail() {
 # Sentinel answers.
 newest_view() {
   for sentinel in $SENTINELS; do
-    timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL MASTER "set-$SET" 2>/dev/null || true
+    "$FILES/ask-sentinel.sh" 1 "${sentinel#*=}" "SENTINEL MASTER set-$SET" 2>/dev/null || true
     echo end
   done | awk '
     $0 == "end" && ("ip" in value) && (newest == "" || value["config-epoch"] + 0 > epoch) {
@@ -63,7 +63,7 @@ answers() {
 # What each Sentinel knows of the set's replicas.
 replicas() {
   for sentinel in $SENTINELS; do
-    timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL REPLICAS "set-$SET" 2>/dev/null || true
+    "$FILES/ask-sentinel.sh" 1 "${sentinel#*=}" "SENTINEL REPLICAS set-$SET" 2>/dev/null || true
   done
 }
 
@@ -77,7 +77,7 @@ is_alone() {
 # Whether a majority of the Sentinels has this record of the set (lease.pl).
 recorded() {
   [ "$(for sentinel in $SENTINELS; do
-    timeout 1 redis-cli --csv -h "${sentinel#*=}" -p 26379 SENTINEL MASTER "set-$SET" 2>/dev/null || true
+    "$FILES/ask-sentinel.sh" 1 "${sentinel#*=}" "SENTINEL MASTER set-$SET" --csv 2>/dev/null || true
   done | grep -Ec "\"parallel-syncs\",\"$1\"")" -ge "$(majority)" ]
 }
 
@@ -181,7 +181,7 @@ decide_again() {
 master_is_back() {
   answers "$LEADER" || return 1
   for sentinel in $SENTINELS; do
-    case $(timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL MASTER "set-$SET" 2>/dev/null) in
+    case $("$FILES/ask-sentinel.sh" 1 "${sentinel#*=}" "SENTINEL MASTER set-$SET" 2>/dev/null) in
     *s_down*) return 1 ;;
     esac
   done

@@ -19,7 +19,7 @@ ask() {
 
 # This script may run late, when another server leads: perhaps the one that it would demote.
 still_leads() {
-  [ "$(timeout 2 redis-cli -h "$ADDRESS" -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME "$SET" | head -n 1)" = "$NEW" ]
+  [ "$("$FILES/ask-sentinel.sh" 2 "$ADDRESS" "SENTINEL GET-MASTER-ADDR-BY-NAME $SET" | head -n 1)" = "$NEW" ]
 }
 
 deadline=$(($(date +%s) + 50))

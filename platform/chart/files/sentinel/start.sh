@@ -4,7 +4,8 @@
 # Environment: INSTANCE ADDRESS DATA SECRETS FILES (docs/reference/configuration.md), RUN_AS, MASTERS (set-1=address ...:
 # the masters at the very first start), REDIS_SERVER (redis-server), EXTRA_BIND, SENTINEL_QUORUM (2),
 # SENTINEL_DOWN_AFTER_MS (2000), SENTINEL_FAILOVER_TIMEOUT_MS (3000), SENTINEL_HOSTNAMES (no; yes if addresses in
-# MASTERS are names), and optionally REPLICAS (name=address ...: all other servers).
+# MASTERS are names), and optionally REPLICAS (name=address ...: all other servers) and SENTINEL_AUTH (if set, clients
+# need Redis's password).
 #
 # failover-timeout: a Sentinel that voted, or lost an election, tries again after twice this. With less than half of what a
 # failover may take (votes 1 s, start spread 1 s, INFO 1 s, hello 2 s: 5 s), a second Sentinel would start another
@@ -47,6 +48,12 @@ demote() {
   done
 }
 
+# TLS and the password, which Sentinel also sends to the other Sentinels.
+secured() {
+  "$FILES/redis-tls.sh" 26379
+  [ -z "${SENTINEL_AUTH-}" ] || printf 'requirepass "%s"\n' "$PASSWORD"
+}
+
 render() {
   cat "$FILES/sentinel.conf"
   cat <<CONF
@@ -59,7 +66,7 @@ sentinel announce-port 26379
 sentinel resolve-hostnames ${SENTINEL_HOSTNAMES:-no}
 sentinel announce-hostnames ${SENTINEL_HOSTNAMES:-no}
 CONF
-  "$FILES/redis-tls.sh" 26379
+  secured
   for entry in $MASTERS; do
     master "${entry%%=*}" "${entry#*=}"
   done
@@ -118,9 +125,9 @@ if [ -s "$CONF" ]; then
   [ -z "${REPLICAS-}" ] || forget_removed_replicas
   sed -i "s/^bind .*/bind $ADDRESS ${EXTRA_BIND:-}/; s/^bind-source-addr .*/bind-source-addr $ADDRESS/
     s/^sentinel announce-ip .*/sentinel announce-ip $ADDRESS/
-    /^port 0$/d; /^tls-/d; /^sentinel client-reconfig-script /d" "$CONF"
+    /^port 0$/d; /^tls-/d; /^requirepass /d; /^user default /d; /^sentinel client-reconfig-script /d" "$CONF"
   {
-    "$FILES/redis-tls.sh" 26379
+    secured
     demote
   } >>"$CONF"
 else
