@@ -201,7 +201,8 @@ class RoundUnderWay:
         wholeness.check_toolkit(toolkit)
         self._until_succeeded(writers, self._patient)
         with suppress(Unwell) if weakened else nullcontext():
-            self._streams.until_ready(writers, self._settles_within)
+            if unmet := self._streams.until_ready(writers, self._settles_within):
+                self._tell(f"injecting the fault after a wait of {self._settles_within:g} s, although {names(unmet)}")
         wholeness.check_toolkit(toolkit)
         self._mark("baseline", event="reached")
         threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
@@ -249,9 +250,7 @@ class RoundUnderWay:
         if not left and self._watched_longer():
             left = waited_in_vain(watch.troubles, self._settles_within)
         if left:
-            message = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
-            self._mark("mark", text=message)
-            self._progress(f"  {message}")
+            self._tell(f"service was not normal again within {self._settles_within:g} s: {names(left)}")
             self._note_states(under_fault=False)
         watch.forget([path.path for path in self._paths])
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
@@ -368,6 +367,11 @@ class RoundUnderWay:
         except Exception as error:  # client libraries raise their own types
             self._mark("mark", text=f"the failover's settings could not be read ({type(error).__name__})")
             return []
+
+    def _tell(self, message: str) -> None:
+        """Print a message, and record it in the timeline."""
+        self._mark("mark", text=message)
+        self._progress(f"  {message}")
 
     def _mark(self, kind: str, **data: Any) -> None:
         write_lines(self._folder / "timeline.jsonl", [Event(time.monotonic_ns(), kind, data)])

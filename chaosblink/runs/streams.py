@@ -33,6 +33,7 @@ from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Instance, Target
 from chaosblink.runs import ledger, specs
 from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.headroom import Headroom
 from chaosblink.runs.rates import HALF, Rates, of_run
 from chaosblink.runs.watch import Unwell, Watch
 from chaosblink.waiting import Timeout, until
@@ -111,6 +112,7 @@ class Streams:
         earlier = len(list((run / experiment.name).glob("streams-*")))
         self._folder = run / experiment.name / f"streams-{earlier + 1}"
         self._clients: list[Companion] = []
+        self._headroom = Headroom(self._folder / "timeline.jsonl")
         self._spans: dict[Path, Span] = {}
         self._calm_since = 0
         self._recovered: Watch | None = None
@@ -161,22 +163,25 @@ class Streams:
         slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
         return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
 
-    def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> None:
-        """Wait until every client is served normally, and as quickly as before the last fault.
+    def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> list[str]:
+        """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
 
-        Raise Unwell if that takes too long, and PlatformError if a client has died. `stop` ends the wait early.
+        Raise Unwell if service does not become normal, and PlatformError if a client has died. Return any other
+        condition that is still unmet. `stop` ends the wait early.
         """
         clients = [writers, *self._clients]
 
         def troubles() -> list[str]:
-            over = stop() or any(each.ended for each in clients)
-            return [] if over else self.watch.troubles() or self._after_effects()
+            if stop() or any(each.ended for each in clients):
+                return []
+            return self.watch.troubles() or self._after_effects() or self._headroom.lacking(self.watch.clients())
 
         left = waited_in_vain(troubles, within)
         for client in clients:
             client.check()
         if left and (unwell := self.watch.troubles()):
             raise Unwell(f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}")
+        return left
 
     def until_recovered(self) -> None:
         """Wait until the clients are in normal service, so that the last round's recording does not end in a hiccup."""

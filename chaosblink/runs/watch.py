@@ -49,7 +49,7 @@ class Watch:
 
     def forget(self, paths: list[str]) -> None:
         """Stop watching the writers, which have these paths."""
-        self._read()
+        self.clients()
         self._paths = {path: stated for path, stated in self._paths.items() if path not in paths}
         self._probes = [op for op in self._probes if op.path not in paths]
         self._probe_files.pop()
@@ -60,7 +60,7 @@ class Watch:
 
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
-        clients, now = self._read(), time.monotonic_ns()
+        clients, now = self.clients(), time.monotonic_ns()
         found = [why for client in clients if (why := _not_clean(client, self._since, now))]
         if found or not self._begun or not latency:
             return found
@@ -69,18 +69,19 @@ class Watch:
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
-        return service.calm_since(self._read(), fault_over)
+        return service.calm_since(self.clients(), fault_over)
 
     def doubts(self, calm: int) -> list[str]:
         """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""
-        return relapses.doubts(self._read(), self._begun, calm)
+        return relapses.doubts(self.clients(), self._begun, calm)
 
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
         """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""
-        clients, now = self._read(), time.monotonic_ns()
+        clients, now = self.clients(), time.monotonic_ns()
         return [why for client in clients if (why := _not_clean(_without(victims, client), since, now))]
 
-    def _read(self) -> list[Client]:
+    def clients(self) -> list[Client]:
+        """Read the new operations, and return every client that is waited for."""
         old = time.monotonic_ns() - KEPT_NS if self._begun else 0
 
         def needed(op: Operation) -> bool:

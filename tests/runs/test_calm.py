@@ -9,8 +9,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import OWN_LOAD, write_lines
-from chaosblink.runs import streams, watch
+from chaosblink.history import MACHINE, OWN_LOAD, Event, write_lines
+from chaosblink.runs import headroom, streams, watch
 from chaosblink.runs.round import timed_from_its_end
 from tests.support.synthetic_history import T0, history
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -23,7 +23,8 @@ class Recording:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now, self.file, self.load = T0, folder / "history.jsonl", folder / "logins.jsonl"
-        monkeypatch.setattr(watch, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
+        for module in (watch, headroom):
+            monkeypatch.setattr(module, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
         self.watch = watch.Watch([], folder / "applications.jsonl", self.load)
         self.watch.expect({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
 
@@ -83,13 +84,54 @@ def test_a_line_that_is_half_written_is_read_later(tmp_path):
     assert [*tail.new_lines()] == [{"b": 2}]
 
 
-def test_a_platform_that_is_unwell_gets_no_fault(recording, tmp_path):
-    recording.goes_on(("ok", 6), ("fail", 1))
+@pytest.fixture
+def unmet(recording, tmp_path):
+    """A function that returns what a fault would still wait for."""
     experiment = SimpleNamespace(component="vault", name="vault-leader-kill")
     clients = streams.Streams(SimpleNamespace(services=dict), tmp_path, experiment)
     clients.watch = recording.watch
+    return lambda: clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
+
+
+def test_a_platform_that_is_unwell_gets_no_fault(recording, unmet):
+    recording.goes_on(("ok", 6), ("fail", 1))
     with pytest.raises(watch.Unwell, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"):
-        clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
+        unmet()
+
+
+def test_a_fault_waits_while_a_path_slows_down(recording, unmet):
+    recording.goes_on(("ok", 9), ms=20)
+    assert unmet() == []
+    recording.goes_on(("ok", 3), ms=95)
+    assert unmet() == [f"{PATH} has slowed down from 20 to 95 ms"]
+    recording.goes_on(("ok", 3), ms=20)
+    assert unmet() == []
+
+
+def test_a_gradual_slowdown_holds_a_fault_back_too(recording, unmet):
+    for ms in (200, 300, 450, 700, 1000):
+        recording.goes_on(("ok", 3), ms=ms)
+    assert "has slowed down from 200 to 1000 ms" in unmet()[0]
+
+
+def test_a_latency_that_stays_at_a_higher_level_is_steady(recording, unmet):
+    recording.goes_on(("ok", 9), ms=20)
+    recording.goes_on(("ok", 21), ms=95)
+    assert unmet() == []
+
+
+def test_a_fault_waits_for_idle_cpu(recording, unmet, tmp_path):
+    timeline = tmp_path / "vault-leader-kill" / "streams-1" / "timeline.jsonl"
+    timeline.parent.mkdir(parents=True)
+
+    def with_idle(share: float) -> list[str]:
+        times = range(recording.now, recording.now + 6 * SECOND, 250 * MS)
+        write_lines(timeline, [Event(at, MACHINE, {"work_us": 900, "idle": share}) for at in times])
+        recording.goes_on(("ok", 6))
+        return unmet()
+
+    assert with_idle(0.04) == ["this machine's cores are only 4% idle"]
+    assert with_idle(0.3) == []
 
 
 def test_logins_between_two_experiments_are_kept_for_the_second(tmp_path):

@@ -66,11 +66,11 @@ def _look(streams: Any) -> None:
     """Do nothing before the streams have started. Afterwards, `watch` is a `Watch`, which can be called too."""
 
 
-def _until_ready(wait: Callable[..., None], streams: Any, *values: Any, **named: Any) -> None:
+def _until_ready(wait: Callable[..., Any], streams: Any, *values: Any, **named: Any) -> Any:
     """Without arguments, wait only for the streams' own clients."""
     if not values and not named:
         values = (streams._clients[0], streams.settles_within([]))
-    wait(streams, *values, **named)
+    return wait(streams, *values, **named)
 
 
 def _wait_for_log(vault: Any, follower: Any) -> None:
