@@ -28,12 +28,13 @@ WHERE datname = current_database() AND usename = current_user AND pid <> pg_back
 """
 
 # WITH TIES: (position, in_tx_order) is unique only within a transaction, and a cursor between two equal rows would lose
-# the second.
+# the second. `in_tx_order >= 0` always holds. It selects our partial index, which ZITADEL's own queries must not use:
+# a projection of rare events would walk through all newer events in it.
 _READ = """
 SELECT instance_id, aggregate_type, aggregate_id, event_type, "sequence", creator, "owner", created_at, "position",
        in_tx_order
 FROM eventstore.events2
-WHERE ("position", in_tx_order) > (%(position)s, %(order)s) AND "position" < %(horizon)s
+WHERE ("position", in_tx_order) > (%(position)s, %(order)s) AND "position" < %(horizon)s AND in_tx_order >= 0
 ORDER BY "position", in_tx_order
 FETCH FIRST %(limit)s ROWS WITH TIES
 """

@@ -28,7 +28,7 @@ CREATE TABLE eventstore.events2 (
     creator TEXT NOT NULL, "owner" TEXT NOT NULL, "position" NUMERIC NOT NULL, in_tx_order INTEGER NOT NULL,
     PRIMARY KEY (instance_id, aggregate_type, aggregate_id, "sequence")
 );
-CREATE INDEX es_position ON eventstore.events2 ("position", in_tx_order);
+CREATE INDEX eventrelay_order ON eventstore.events2 ("position", in_tx_order) WHERE in_tx_order >= 0;
 """
 # Like ZITADEL, read the clock once for all events of a transaction.
 TELL = """

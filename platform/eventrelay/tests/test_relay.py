@@ -11,7 +11,7 @@ from eventrelay import metrics
 from eventrelay.element import unpack
 from eventrelay.lists import CURSOR, LEASE, key_of
 from eventrelay.relay import Relay
-from eventrelay.source import Cursor, SourceError
+from eventrelay.source import START, Cursor, Source, SourceError
 from redis.exceptions import RedisError
 from relay_servers import Postgres, Redis, tell, until
 
@@ -257,3 +257,14 @@ def test_concurrent_writers_lose_nothing(postgres: Postgres, redis: Redis, make_
         running.join(5)
     order = 'SELECT aggregate_id FROM eventstore.events2 ORDER BY "position", in_tx_order, aggregate_id'
     assert sent(redis) == [row[0] for row in postgres.rows(order)]
+
+
+def test_a_batch_is_read_without_scanning_the_table(postgres: Postgres) -> None:
+    scans = "SELECT seq_scan FROM pg_stat_xact_user_tables WHERE relname = 'events2'"
+    with postgres.connect() as connection:
+        tell(connection, [f"user-{number}" for number in range(5000)])
+        connection.execute("ANALYZE eventstore.events2")
+    with postgres.connect() as connection, connection.transaction():
+        source = Source(lambda: connection)
+        assert len(source.read(START, source.horizon(), 100)) == 100
+        assert connection.execute(scans).fetchone()[0] == 0

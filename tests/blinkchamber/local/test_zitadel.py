@@ -9,6 +9,7 @@ import shutil
 import subprocess
 from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 
 import psycopg
 import pytest
@@ -149,3 +150,12 @@ def test_the_start_gives_up_on_a_node_that_never_frees_the_lock() -> None:
     set_up.__globals__.update(PROGRAM="true", _connect=nullcontext, _value=lambda *_: False)
     with pytest.raises(SystemExit, match="another node has not finished"):
         set_up({"PATH": os.defpath}, deadline=0)
+
+
+def test_the_set_up_creates_the_index_that_the_event_relay_asks_for() -> None:
+    set_up, statements = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["set_up"], []
+    database = nullcontext(SimpleNamespace(execute=statements.append))
+    set_up.__globals__.update(PROGRAM="true", _connect=lambda _: database, _value=lambda *_: True)
+    set_up({"PATH": os.defpath}, deadline=0)
+    [index] = [each.partition("IF NOT EXISTS ")[2] for each in statements if "CREATE INDEX" in str(each)]
+    assert f"CREATE INDEX CONCURRENTLY {index}\n" in (PLATFORM / "eventrelay/README.md").read_text()

@@ -36,6 +36,12 @@ ALWAYS = {
 """By default ZITADEL asks a cloud's metadata address and reports to its makers. No value or file can override these."""
 GARBAGE = {"GOGC": "400", "GOMEMLIMIT": "768MiB"}
 """ZITADEL's heap is small, so with Go's default a tenth of its CPU time would go into collecting garbage."""
+TIMER_SLACK_NS = 1_000_000
+"""Go's monitor thread sleeps for 20 µs at a time, which takes an eighth of ZITADEL's CPU unless timers may be late."""
+RELAY_INDEX = (
+    'CREATE INDEX IF NOT EXISTS eventrelay_order ON eventstore.events2 ("position", in_tx_order) WHERE in_tx_order >= 0'
+)
+"""Without it, the event relay reads the whole table four times a second (eventrelay/source.py)."""
 LOCK = 0x7A697461
 """Key of the advisory lock under which one node at a time sets up the database."""
 RESTART_LOCK, RESTART_GAP_S = LOCK + 1, 15
@@ -59,6 +65,8 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
         "DATABASE_POSTGRES_HOST": passed["DATABASE_HOST"],
         "DATABASE_POSTGRES_PORT": passed.get("DATABASE_PORT", "5432"),
         "DATABASE_POSTGRES_MAXOPENCONNS": str(pool),
+        # Otherwise each new session plans every statement five times, while logins catch up after a failover.
+        "DATABASE_POSTGRES_OPTIONS": "--plan_cache_mode=force_generic_plan",
         # Each update of a projection may use two connections. By default, a pool of 5 would allow only one update.
         "PROJECTIONS_MAXPARALLELTRIGGERS": str(max(pool // 3, 2 if pool > 4 else 1)),
         # The lifetime is ZITADEL's own. With the stand-in's 60 s, most logins would prepare their statements again.
@@ -137,6 +145,7 @@ def set_up(environment: dict[str, str], deadline: float) -> None:
             with suppress(subprocess.CalledProcessError):
                 run("setup", "cleanup", *CONFIG)
         run("setup", "--init-projections=true", *SERVING)
+        database.execute(RELAY_INDEX)
         _note(database, done)
 
 
@@ -193,6 +202,8 @@ def main() -> None:
             _pause(deadline, "the database is still unavailable")
         except subprocess.CalledProcessError as error:
             sys.exit(f"identity start: `{PROGRAM} {error.cmd[1]}` ended with exit code {error.returncode}")
+    with suppress(OSError):  # some sandboxes lack the file
+        Path("/proc/self/timerslack_ns").write_text(str(TIMER_SLACK_NS))
     os.execvpe(PROGRAM, [PROGRAM, "start", *SERVING], environment)
 
 
