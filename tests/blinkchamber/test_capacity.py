@@ -46,6 +46,18 @@ def test_parts_that_fit_are_deployed(target: str, cores: float, memory_gib: floa
     assert parts(target, cores, memory_gib) == fit
 
 
+@pytest.mark.parametrize(("cores", "fit"), [(2, []), (2.3, ["monitoring", "backup"]), (4, list(PARTS))])
+def test_zitadel_itself_leaves_less_room_for_parts(cores: float, fit: list[str]) -> None:
+    chosen = capacity.fitting("local", Machine(cores, 24), zitadel=True)
+    assert [part for part in PARTS if chosen[part]["enabled"]] == fit
+
+
+def test_with_zitadel_itself_the_reason_for_a_missing_part_has_its_size() -> None:
+    values = load_values((json.dumps(capacity.fitting("local", Machine(2, 24), True)), "zitadel.program=release"))
+    assert "without monitoring, backup, mail, storage;" in capacity.said("local", Machine(2, 24), values)
+    assert capacity.why_absent("prometheus", "local", values).endswith("(monitoring needs 2.2 cores)")
+
+
 def test_one_line_names_what_is_left_out_and_how_to_enable_it() -> None:
     small = Machine(2, 1.75)
     chosen = capacity.fitting("local", small)

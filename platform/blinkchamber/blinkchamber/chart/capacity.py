@@ -7,6 +7,7 @@ import os
 import platform
 import resource
 import subprocess
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,6 +15,7 @@ from typing import Any, NamedTuple
 
 import psutil
 
+from blinkchamber.components.identity import runs_program
 from chaosblink.environment import for_tools
 from chaosblink.limits import _real_cores, allowed_cores, control_groups, numbers_in
 
@@ -42,6 +44,8 @@ class Size(NamedTuple):
 
 CORE = {"local": Size(1.3, 1.25), "kind": Size(3.0, 6.5)}
 """By target: Vault, PostgreSQL, Redis, identity, events, edge and the run's clients; on kind also four nodes."""
+ZITADEL = Size(0.7, 0.75)
+"""What ZITADEL itself needs beyond its stand-in, mostly for the logins that catch up after a failover."""
 PARTS = {
     "monitoring": Size(0.2, 0.35),
     "backup": Size(0.1, 0.1),
@@ -53,15 +57,21 @@ PROCESSES, PROCESSES_OF_CORE = 800, 400
 """Processes and threads of a local platform and a run on it: with all optional parts, and with none."""
 
 
-def whole(target: str) -> Size:
-    """Return what a platform with all its parts needs."""
-    sizes = (CORE[target], *PARTS.values())
+def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
+    """Return what a platform with these optional parts needs."""
+    sizes = [CORE[target], *[ZITADEL] * zitadel, *(PARTS[part] for part in parts)]
     return Size(*(round(sum(amounts), 2) for amounts in zip(*sizes, strict=True)))
 
 
-def fitting(target: str, machine: Machine) -> dict[str, Any]:
+def whole(target: str, zitadel: bool = False) -> Size:
+    """Return what a platform with all its parts needs."""
+    return _needed(target, zitadel, PARTS)
+
+
+def fitting(target: str, machine: Machine, zitadel: bool = False) -> dict[str, Any]:
     """Return the chart's values that switch each part on or off, so that the platform fits the machine."""
-    cores, memory = machine.cores - CORE[target].cores, machine.memory_gib - CORE[target].memory_gib
+    core = _needed(target, zitadel)
+    cores, memory = machine.cores - core.cores, machine.memory_gib - core.memory_gib
     values = {}
     for part, size in PARTS.items():
         fits = size.cores <= round(cores, 2) and size.memory_gib <= memory
@@ -84,9 +94,8 @@ def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
         return f"{component} needs a local platform"
     if target not in CORE or part not in PARTS or values.get(part, {}).get("enabled", True):
         return absent
-    before_it = list(PARTS)[: list(PARTS).index(part)]
-    cores = CORE[target].cores + sum(PARTS[each].cores for each in (*before_it, part))
-    return f"{absent} ({part} needs {round(cores, 2):g} cores)"
+    up_to_it = list(PARTS)[: list(PARTS).index(part) + 1]
+    return f"{absent} ({part} needs {_needed(target, runs_program(values), up_to_it).cores:g} cores)"
 
 
 def too_small(machine: Machine, values: dict[str, Any]) -> str:
@@ -108,7 +117,7 @@ def too_small(machine: Machine, values: dict[str, Any]) -> str:
 
 def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
     """Return a line about the parts that do not fit the machine, except those that `values` enable anyway."""
-    chosen = fitting(target, machine)
+    chosen = fitting(target, machine, runs_program(values))
     missing = [part for part in PARTS if not chosen[part]["enabled"] and not values[part]["enabled"]]
     has = f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     if not missing and not all(part["enabled"] for part in chosen.values()):

@@ -108,6 +108,7 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
     from blinkchamber.chart.capacity import PARTS, here, whole
     from blinkchamber.chart.chart_values import complete
     from blinkchamber.cluster.release import KIND, Release, values
+    from blinkchamber.components.identity import runs_program
 
     if not is_kind(context):
         raise PlatformError(f"{context} is not a kind cluster; remove a part with: upgrade --set PART.enabled=false")
@@ -118,9 +119,10 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
     if not surplus:
         say("every deployed part stays")
         return
+    needed = whole(KIND, runs_program(deployed))
     say(
         f"removing {', '.join(surplus)} for the timed rounds: "
-        f"the complete stack needs {whole(KIND).cores:g} cores under load, and this machine has {here().cores:g}"
+        f"the complete stack needs {needed.cores:g} cores under load, and this machine has {here().cores:g}"
     )
     release.upgrade({part: {"enabled": False} for part in surplus}, within)
 

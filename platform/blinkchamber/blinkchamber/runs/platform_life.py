@@ -16,6 +16,7 @@ from rich.table import Table
 
 from blinkchamber.chart import capacity, chart_values
 from blinkchamber.components import ALL
+from blinkchamber.components.identity import runs_program
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host as host_address
@@ -38,7 +39,8 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     check_system()
     began = time.monotonic()
     machine = capacity.here()
-    values = load_values((json.dumps(capacity.fitting("local", machine)), *overrides))
+    parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))
+    values = load_values((json.dumps(parts), *overrides))
     if why := capacity.too_small(machine, values):
         raise PlatformError(why)
     progress(capacity.said("local", machine, values))
