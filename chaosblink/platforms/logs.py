@@ -33,7 +33,7 @@ _DATA_FOLLOWS = re.compile(
 """After these words, a message quotes a statement or a command."""
 _NAMED = (
     "relation|table|index|view|column|constraint|sequence|schema|database|user|role|host|address|server at|file"
-    "|directory|segment|slot|standby|parameter|extension|function|type|socket|subscription|publication|point|module"
+    "|directory|segment|slot|standby|parameter|extension|function|type|socket|subscription|publication|point|worker"
 )
 _QUOTED = re.compile(rf'(?P<name>\b(?:{_NAMED}) "[^"\n]*"(?: changed to "[^"\n]*")?)|".*"|".*', re.DOTALL)
 """A name in quotes, or else a value. A value may contain quotes, so it reaches to the last one."""
