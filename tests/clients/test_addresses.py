@@ -81,6 +81,7 @@ class FakeRedis:
             self.asked += not known
             writer.write(b"+OK\r\n" if known else self.answer)
             await writer.drain()
+        writer.close()  # since Python 3.12, a server ends only after its connections
 
 
 def redis_spec(tmp_path: Path, port: int, path: str) -> tuple[Spec, PathSpec]:
