@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.conformance.exposure import does_not_apply
@@ -51,7 +52,10 @@ def test_logs_of_a_database_server_are_there(kubectl: Kubectl) -> None:
 
 
 def test_the_sentinels_name_every_master(target: Target, kubectl: Kubectl) -> None:
-    command = ("/files/ask-sentinel.sh", "5", "localhost", "sentinel masters")
+    """The document's command has no password (finding 20), so it works only without `redis.sentinel.auth`."""
+    command = ["redis-cli", "-p", "26379", "sentinel", "masters"]
+    if sentinels_have_password(target.settings):
+        command = ["/files/ask-sentinel.sh", "5", "localhost", "sentinel masters"]
     said = kubectl("exec", "-n", "database", "redis-sentinel-0", "--", *command).split()
     named = {said[place + 1] for place, word in enumerate(said[:-1]) if word == "name"}
     assert named == {f"set-{number + 1}" for number in {i.ordinal for i in target.instances("redis")}}
