@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
@@ -18,7 +19,7 @@ from blinkchamber.cluster.release import Release, images, values
 from blinkchamber.local.certificates import Authority
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.api import Api, of_context
+from chaosblink.platforms.kubernetes.api import Api, Missing, of_context
 from tests.support.chart.kept import Kept
 
 
@@ -254,6 +255,49 @@ def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
     monkeypatch.setattr(Release, "chosen_values", lambda *_: {"tls": {"caBundle": "earlier"}})
     monkeypatch.setattr("blinkchamber.cluster.release.rendered", lambda _: [])
     monkeypatch.setattr(Release, "_roll_back", roll_back)
+    monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
     with pytest.raises(PlatformError, match="refused"):
         release.rollback(3)
     assert base64.b64decode(trusted[-1]).decode() == NEXT_CA
+
+
+class Namespaces:
+    """A cluster's namespaces with their labels."""
+
+    cluster = "production"
+
+    def __init__(self, **labels: dict[str, str]) -> None:
+        self.labels = labels
+
+    def namespace(self, name: str) -> None:
+        if name not in self.labels:
+            raise Missing(name)
+
+    def put(self, _path: str, body: dict) -> None:
+        self.labels.setdefault(body["metadata"]["name"], {}).update(body["metadata"]["labels"])
+
+    def ask(self, _what: str, path: str, method: str = "GET", **query: str) -> dict:
+        if method == "DELETE":
+            return self.labels.pop(path.rpartition("/")[2])
+        wanted = tuple(query["labelSelector"].split("="))
+        found = [{"name": name, "labels": labels} for name, labels in self.labels.items() if wanted in labels.items()]
+        return {"items": [{"metadata": each} for each in found]}
+
+
+def test_a_purge_spares_the_namespaces_that_were_there_before() -> None:
+    owners = {"app.kubernetes.io/part-of": "blinkchamber-platform"}
+    cluster = Namespaces(database={}, identity=dict(owners), videos=dict(owners))
+    release = release_on(cluster)
+    release._namespaces(allow_chaos=False)
+    assert cluster.labels.keys() == {*generated.HOLDERS, "videos"}
+    release._namespaces(allow_chaos=False)
+    release._purge(within=1)
+    assert cluster.labels == {"database": {}, "identity": owners, "videos": owners}
+
+
+@pytest.mark.parametrize("command", ["install", "upgrade", "rollback", "uninstall"])
+def test_the_owners_release_of_the_same_name_is_left_alone(command: str) -> None:
+    release = release_on(Namespaces())
+    release._helm = SimpleNamespace(status=lambda: "failed", all_values=lambda: {"vault": {}, "mailu": {}})
+    with pytest.raises(PlatformError, match="is not of BlinkChaos's chart, and is left alone"):
+        getattr(release, command)({})

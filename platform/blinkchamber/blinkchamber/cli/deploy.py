@@ -140,7 +140,7 @@ def rollback(context: str, revision: int | None, within: int) -> None:
 
 @main.command()
 @context_option
-@click.option("--purge", is_flag=True, help="Also remove volumes, secrets and namespaces.")
+@click.option("--purge", is_flag=True, help="Also remove the namespaces that it created, with their volumes.")
 def uninstall(context: str, purge: bool) -> None:
     """Remove the platform; without --purge the next installation finds its data again."""
     from blinkchamber.cluster import upstream as products

@@ -28,7 +28,7 @@ from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Json, of_context
+from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.waiting import require
@@ -42,6 +42,7 @@ WITHIN_S = 600
 """Timeout of an installation or upgrade in seconds; with local images on two cores it takes a fraction of this."""
 WEBHOOK = "blinkchamber/templates/injector-webhook.yaml"
 WEBHOOKS = generated.WEBHOOKS
+POD_SECURITY = "pod-security.kubernetes.io/enforce"
 
 
 def images(file: Path) -> dict[str, Any]:
@@ -63,12 +64,12 @@ def images(file: Path) -> dict[str, Any]:
     return {"images": chosen}
 
 
-def usual(context: str) -> dict[str, Any]:
+def usual(context: str, zitadel: bool = False) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind(context):
         return {}
     of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))
-    return laid_over(of_kind, fitting(KIND, here()))
+    return laid_over(of_kind, fitting(KIND, here(), zitadel))
 
 
 def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
@@ -77,7 +78,7 @@ def values(context: str, overrides: tuple[str, ...], images_file: Path | None, u
     For an upgrade the usual ones are omitted, because they must not override values given earlier. PlatformError if the
     result is invalid together with the chart's own values.
     """
-    chosen = {} if upgrade else usual(context)
+    chosen = {} if upgrade else usual(context, runs_program(overridden({}, overrides)))
     if images_file:
         chosen = laid_over(chosen, images(images_file))
     chosen = with_text_variables(overridden(chosen, overrides))
@@ -172,6 +173,7 @@ class Release:
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
+        self.helm_status()
         settle(Applier(self.api), rendered(self.chosen_values(revision)))
         earlier = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
         now = generated.bundle_in_use(self.api)
@@ -192,6 +194,7 @@ class Release:
 
     def uninstall(self, purge: bool = False, within: int = 180) -> None:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
+        self.helm_status()
         with self._watched("uninstall") as client:
             client.uninstall(within)
         require(lambda: not pods(self.api), within, "no pod is left", every=0.5)
@@ -215,11 +218,20 @@ class Release:
             return []
 
     def helm_status(self) -> str:
-        """Return Helm's status of the newest revision (deployed, failed, pending-install, ...); empty without one."""
+        """Return Helm's status of the newest revision (deployed, failed, pending-install, ...); empty without one.
+
+        PlatformError if the release is of another chart. The owner's has the same name, but no event relay.
+        """
         try:
-            return self._helm.status()
+            status = self._helm.status()
         except helm.HelmError as error:
             raise PlatformError(f"{self.api.cluster}: {error!s:.400}") from None
+        if status and "eventrelay" not in self.all_values():
+            raise PlatformError(
+                f"the release {RELEASE} on {self.api.cluster} is not of BlinkChaos's chart, and is left alone: "
+                "choose another cluster, or test that release with a platform file (docs/guides/your-platform.md)"
+            )
+        return status
 
     def revision(self) -> int:
         """Return the number of the newest revision."""
@@ -260,11 +272,14 @@ class Release:
         return {"tls": {"caBundle": bundle, "caChecksum": checksum, "certificates": certificates}}
 
     def _namespaces(self, allow_chaos: bool) -> None:
+        """Create the missing namespaces. One that the user has made keeps its Pod Security level, and is not purged."""
         for name in generated.HOLDERS:
             labels = dict([chart_names.PART_OF])
             if name != names.NAMESPACE:
-                admits = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
-                labels["pod-security.kubernetes.io/enforce"] = admits
+                labels[POD_SECURITY] = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
+                with suppress(Missing):
+                    self.api.namespace(name)
+                    labels = {}
                 labels |= {names.LABEL: names.ALLOWED} if allow_chaos else {}
             self.api.put(f"{CORE}/namespaces", {"metadata": {"name": name, "labels": labels}})
 
@@ -297,14 +312,14 @@ class Release:
         self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
 
     def _purge(self, within: float) -> None:
-        def left() -> list[Json]:
+        def left() -> list[str]:
             found = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=PART_OF)
-            return list(found["items"])
+            return [each["metadata"]["name"] for each in found["items"] if _is_ours(each["metadata"])]
 
-        for name in (item["metadata"]["name"] for item in left()):
+        for name in left():
             self.api.ask(f"delete namespace {name}", f"{CORE}/namespaces/{name}", "DELETE")
         require(lambda: not left(), within, "the namespaces are gone", every=0.5)
-        self._progress("namespaces, volumes and secrets are gone")
+        self._progress("the namespaces that the installer created are gone, with their volumes and secrets")
 
 
 @contextmanager
@@ -316,6 +331,12 @@ def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator
         pods = unready()
         reasons = f"; not ready: {'; '.join(pods)}" if pods else ""
         raise PlatformError(f"{what} of {RELEASE} failed: {error!s:.400}{reasons}") from None
+
+
+def _is_ours(namespace: Json) -> bool:
+    """Return whether the installer has created a namespace with the platform's label, which the owner uses too."""
+    name = namespace["name"]
+    return name == names.NAMESPACE or (name in generated.HOLDERS and POD_SECURITY in namespace["labels"])
 
 
 def _switches(chosen: dict[str, Any]) -> set[tuple[str, bool]]:
