@@ -22,7 +22,7 @@ SUMMARY = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
 _SECRET = re.compile(rf"{redaction.NAMED}|_input")
 """Matches the names of an account's secrets."""
-_MAY_HOLD_SECRETS = (*redaction.COMMANDS, READ_BACK, path_keys.LOGIN)
+_MAY_HOLD_SECRETS = (*redaction.COMMANDS, "url", "body", READ_BACK, path_keys.LOGIN)
 """The settings of a service that are free text, and that are read with `Service.value`."""
 
 

@@ -205,6 +205,7 @@ def test_a_whole_run_shows_and_stores_no_secret(tmp_path, monkeypatch):
         threading.Thread(target=shop.serve_forever, daemon=True).start()
         until_steady(sentinels)
         content["redis"]["start"] = f"env PGPASSWORD={SECRET} OTHER={PASSWORD} {content['redis']['start']}"
+        content["redis"] |= {"hand_over": FORMS[0], "after_start": f"true {PASSWORD} {FORMS[1]}"}
         url = f"http://127.0.0.1:{shop.server_port}/?token={SECRET}"
         content["paths"] = {"shop": {"url": url, "headers": {"X-Key": SECRET}}}
         done, folder, verdicts = one_round(written(tmp_path, content), "redis-master-kill")

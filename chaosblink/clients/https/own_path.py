@@ -170,7 +170,7 @@ def _merged(*headers: Mapping[str, str]) -> dict[str, str]:
 def _requests(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
     """Return a path's requests by their key, each with its own headers only. The key of the main one is empty."""
     headers = json.loads(service.value(HEADERS, "{}"))
-    told = {"": service.settings} | {
+    told = {"": {key: service.value(key) for key in service.settings}} | {
         key: json.loads(service.value(key)) for key in (READ_BACK, LOGIN) if service.has(key)
     }
     if body := service.value(f"{LOGIN}.body"):

@@ -19,6 +19,7 @@ from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.platforms.server_keys import READY
+from chaosblink.redaction import redacted
 from chaosblink.state import write_private
 
 BY_PLACE = {
@@ -115,11 +116,15 @@ def _tell_of(kinds: Collection[str]) -> None:
 def _servers_and_commands(target: HostsTarget) -> list[str]:
     lines = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
     lines += [] if target.parts.managed else _hazards(target)
-    lines += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
-    helps = {kind: part.written[AFTER_START] for kind, part in target.parts.items() if AFTER_START in part.written}
-    lines += [f"{kind}: after a start, on this machine: {command}" for kind, command in helps.items()]
-    checks = {kind: part.written[READY] for kind, part in target.parts.items() if READY in part.written}
-    return lines + [f"{kind}: to see that it is ready: {command}" for kind, command in checks.items()]
+    purposes = {
+        "hand_over": "to hand over",
+        AFTER_START: "after a start, on this machine",
+        READY: "to see that it is ready",
+    }
+    for key, purpose in purposes.items():
+        commands = {kind: part.written[key] for kind, part in target.parts.items() if key in part.written}
+        lines += [f"{kind}: {purpose}: {redacted(command)}" for kind, command in commands.items()]
+    return lines
 
 
 def _hazards(target: HostsTarget) -> Iterator[str]:
