@@ -43,7 +43,7 @@ is_new_python() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/
 python_obstacle() {
   local other cure="install one, and name it as in \`make PYTHON=python3.12\`"
   ! is_new_python "$1" || return 0
-  for other in python3.{14,13,12,11}; do ! is_new_python "$other" || cure="add PYTHON=$other to the command"; done
+  for other in python3.{15,14,13,12,11}; do ! is_new_python "$other" || cure="add PYTHON=$other to the command"; done
   obstacle "this needs Python 3.11 or later, and $1 is $("$1" --version 2>/dev/null || echo missing): $cure"
 }
 
