@@ -187,6 +187,11 @@ def test_haproxy_accepts_names_that_do_not_resolve_yet(render: Render, tmp_path:
     assert [line for line in named if "resolvers dns" not in line] == []
 
 
+def test_the_edges_check_starts_no_handshake_at_pgpool(render: Render, tmp_path: Path) -> None:
+    """Each would end in a line of PgPool's log, four times a second."""
+    assert "tcp-check send-binary 0000000804d21630\n" in edge_with_names(render, tmp_path)
+
+
 def test_an_edge_begins_with_the_addresses_it_finds(render: Render, tmp_path: Path) -> None:
     """Without them it answers 503 until HAProxy has asked for the names itself."""
     said = edge_with_names(render, tmp_path, IDENTITY_NODES="localhost", TRUSTED_CA="")

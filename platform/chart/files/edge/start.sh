@@ -152,6 +152,8 @@ pgpool() {
   # Clients keep their sessions, and after a failover most of them may have chosen the same edge. So each edge may use all
   # of a PgPool's processes but those for checks and direct clients. More clients from both edges wait at PgPool.
   share=$((${PGPOOL_CHILDREN:-40} - 5))
+  # With TLS, an SSLRequest would make PgPool begin a handshake and log its failure. It declines a GSSENCRequest.
+  if [ -z "$SECURED" ]; then request=04d2162f; else request=04d21630; fi
   cat <<CFG
 backend pgpool
   mode tcp
@@ -169,7 +171,7 @@ backend pgpool
   option abortonclose
   option tcp-check
   tcp-check connect
-  tcp-check send-binary 0000000804d2162f
+  tcp-check send-binary 00000008$request
   tcp-check expect rstring ^[SNE]
 CFG
   # Each PgPool is listed twice, and by default HAProxy gives an address from the DNS to only one server.
