@@ -159,3 +159,13 @@ def test_the_set_up_creates_the_index_that_the_event_relay_asks_for() -> None:
     set_up({"PATH": os.defpath}, deadline=0)
     [index] = [each.partition("IF NOT EXISTS ")[2] for each in statements if "CREATE INDEX" in str(each)]
     assert f"CREATE INDEX CONCURRENTLY {index}\n" in (PLATFORM / "eventrelay/README.md").read_text()
+
+
+def test_with_tls_zitadel_verifies_its_stores_and_presents_its_certificate(tmp_path: Path) -> None:
+    variables = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["variables"]
+    node = given(tmp_path, "zitadel.program=zitadel", "tls.everywhere=true")
+    found = variables(node | {"CERTIFICATE_FILE": "tls.crt", "KEY_FILE": "tls.key"})
+    assert (found["ZITADEL_TLS_CERTPATH"], found["ZITADEL_TLS_KEYPATH"]) == ("tls.crt", "tls.key")
+    assert found["ZITADEL_DATABASE_POSTGRES_USER_SSL_MODE"] == "verify-full"
+    assert found["ZITADEL_CACHES_CONNECTORS_REDIS_ENABLETLS"] == "true"
+    assert found["ZITADEL_DATABASE_POSTGRES_USER_SSL_ROOTCERT"] == found["SSL_CERT_FILE"] == node["TRUSTED_CA"]
