@@ -4,6 +4,11 @@ VENV   ?= .venv
 TOX    := $(VENV)/bin/tox
 # Until tox is installed, the installer also checks Python's version, before it installs anything.
 INSTALL := scripts/install-packages.sh $(if $(wildcard $(TOX)),,'--python=$(PYTHON)')
+ifeq ($(origin PYTHON) $(wildcard $(TOX)),command line $(TOX))
+ifneq ($(shell $(PYTHON) -VV),$(shell $(VENV)/bin/python -VV))
+$(error $(VENV) was made with another Python than $(PYTHON): run `make clean` first)
+endif
+endif
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
 KIND_OPTIONS := --slow-machine
