@@ -35,7 +35,7 @@ _VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
 _IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
 PATTERNS = (
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
-    re.compile(r"(?<=://)[^/\s]+(?=@)"),
+    re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]+)(?=@)"),
     re.compile(r"(?i)(?P<name>\b(password|identified by)\s+)(E?'([^'\n]|'')*'|\$\$.*?\$\$)"),
     re.compile(r"(?<![\w-])(eyJ[\w-]+\.[\w.-]+|(hv[sbr]\.|gh[pousr]_|glpat-|xox[abp]-)[\w-]{20,}|s\.[^\W_]{24}\b)"),
     re.compile(r"""(?i)(?P<name>(?P<quote>["'])(authorization|cookie): ?)(\\.|(?!(?P=quote)).)+"""),
@@ -46,7 +46,7 @@ PATTERNS = (
     re.compile(
         r"(?P<name>auth-pass \S+ |sentinel-pass |-cli\b.{0,200}? (-a|(?i:auth)) |curl\b.{0,200}? (-u ?|--user )"
         r"|--user[ =][^\s:]+:(?!\d+\s)|\bsshpass -p ?|\b(mysql|mariadb)\w* (.{0,200}? )?-p(?=\S)| login .{0,200}?-p "
-        rf"|\boperator unseal (-\S+ )*(?![-$])){_VALUE}"
+        rf"|\b(operator unseal|(vault|bao) login) (-\S+ )*(?![-$]|\w+=\w)){_VALUE}"
     ),
 )
 """Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, telling names and options."""

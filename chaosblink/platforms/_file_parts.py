@@ -81,7 +81,8 @@ class Part:
     def names(self) -> list[str]:
         """The names by which a run's records refer to its servers and their data."""
         settings = (str(self.written.get(key, "")) for key in self.entry.settings)
-        return [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector, *settings]
+        places = [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector]
+        return [f"{self.kind}-1", *places, *settings]  # a store's paths begin with its first set
 
     @property
     def entrances(self) -> list[tuple[str, int]]:

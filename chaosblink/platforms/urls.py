@@ -11,6 +11,7 @@ from chaosblink.components.entry import Entry, Url, Values
 from chaosblink.environment import CALLERS
 from chaosblink.instances import ENDPOINT, PlatformError, authority
 from chaosblink.platforms.place_keys import ADDRESS
+from chaosblink.redaction import LEFT_OUT, is_ordinary
 
 FROM_URL = "from_url"
 """The key under which an entry that was read names its URL's source. The password is read from there when needed."""
@@ -23,20 +24,23 @@ URL = re.compile(
 """Also with the driver's name, as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
 LINE = re.compile(r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$""")
 """A URL alone, or as a variable's value in a `.env` file. python-dotenv would cut a URL alone at its first = or #."""
+_USUAL_NAME = re.compile(r"[A-Z_][A-Z0-9_]*|[/.~].*|.*\.[a-z]{2,4}")
+"""A variable or a path. Other text may be the secret itself, as when a shell has expanded `env:$PASSWORD`."""
 MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and % in a user or password"
 
 
 def value_of(source: str, directory: str | Path) -> str:
     """Return the text at `env:VARIABLE` or `file:PATH`; ValueError with the next step."""
     kind, _, name = source.partition(":")
+    shown = name if _USUAL_NAME.fullmatch(name) or is_ordinary(name) else LEFT_OUT
     if kind == "env":
         if name not in CALLERS:
-            raise ValueError(f"the variable {name} is not set; export it")
+            raise ValueError(f"the variable {shown} is not set; export it")
         return CALLERS[name]
     try:
         return Path(directory, Path(name).expanduser()).read_text(encoding="utf-8").rstrip("\r\n")
     except (OSError, UnicodeError, RuntimeError) as error:
-        raise ValueError(f"{name} cannot be read: {getattr(error, 'strerror', 'it is no text')}") from None
+        raise ValueError(f"{shown} cannot be read: {getattr(error, 'strerror', 'it is no text')}") from None
 
 
 def is_url(written: Any) -> bool:

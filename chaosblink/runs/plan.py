@@ -13,6 +13,7 @@ import click
 
 from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
+from chaosblink.redaction import keep_names
 from chaosblink.runs import _seeds
 from chaosblink.runs._maintenance import Maintenance
 from chaosblink.runs.experiment import Experiment
@@ -122,5 +123,6 @@ def write(
 
     `stopped` says why the machine has cut the plan short.
     """
+    keep_names(planned.folder for planned in plan)
     content = {"seed": seed, "rounds": [asdict(planned) for planned in plan], "not_run": not_run or {}}
     (run / "plan.json").write_text(json.dumps(content | ({STOPPED: stopped} if stopped else {}), indent=1))

@@ -6,7 +6,9 @@ import pytest
 
 from chaosblink import redaction, text_files
 from chaosblink.history import Event, write_lines
-from chaosblink.runs import evidence
+from chaosblink.platforms import urls
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.runs import evidence, plan
 
 SECRET = "Example20Word"
 
@@ -30,6 +32,7 @@ SECRET = "Example20Word"
         "docker login -u me -p X",
         "redis-cli AUTH X",
         "bao operator unseal -address=http://a X",
+        "vault login -no-print X",
     ],
 )
 def test_a_secret_in_a_command_is_also_removed_where_it_stands_alone(command):
@@ -37,6 +40,29 @@ def test_a_secret_in_a_command_is_also_removed_where_it_stands_alone(command):
     assert SECRET not in redaction.redacted(command)
     redaction.learn(command)
     assert redaction.without_known(f"refused: {SECRET}.") == "refused: [left out]."
+
+
+def test_a_password_in_a_url_may_have_a_slash():
+    assert redaction.redacted("ping redis://:ab/cd+ef@db:6379/0") == "ping redis://[left out]@db:6379/0"
+    for plain in ("http://shop:8080/users/a@b.test", "http://[::1]:80/a@b", "http://shop/a:b@c"):
+        assert redaction.redacted(plain) == plain
+
+
+@pytest.mark.parametrize("secret", ["redis-1", "round-01", "redis-master-kill"])
+def test_a_secret_that_is_one_of_our_own_names_does_not_damage_a_recording(secret, tmp_path):
+    redaction.remember(secret)
+    Parts({"redis": {"processes": {"a": "127.0.0.1:6379"}}})
+    fields = dict.fromkeys(plan.PlannedRound.__dataclass_fields__, 1) | {"folder": "redis-master-kill/round-01"}
+    plan.write([plan.PlannedRound(**fields)], 1, tmp_path)
+    line = '{"path": "redis-1/persistent", "folder": "redis-master-kill/round-01"}'
+    assert redaction.without_known(line) == line
+
+
+@pytest.mark.parametrize("kind", ["env", "file"])
+def test_a_secret_in_place_of_its_source_is_not_repeated(kind, tmp_path):
+    with pytest.raises(ValueError, match=r"\[left out]") as refused:
+        urls.value_of(f"{kind}:{SECRET}", str(tmp_path))
+    assert SECRET not in str(refused.value)
 
 
 def test_the_rest_of_a_command_stays_readable():
