@@ -12,6 +12,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
+from blinkchamber import helm
 from blinkchamber.cluster import _vault_product, generated
 from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.cluster.images import unused as left_out
@@ -220,6 +221,21 @@ def release_on(api: Api) -> Release:
     release = Release.__new__(Release)
     release.api, release._progress = api, lambda _: None
     return release
+
+
+def test_an_uninstallation_does_not_wait_for_the_pod_of_helms_test(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    left = {"platform-test": {}}
+
+    def ask(_what: str, path: str, method: str = "GET", **_: str) -> dict:
+        return left.pop(path.rpartition("/")[2]) if method == "DELETE" else {"items": list(left.values())}
+
+    monkeypatch.setattr(api, "ask", ask)
+    monkeypatch.setattr(helm, "run", lambda *_, **__: "")
+    monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
+    release = release_on(api)
+    release._helm = helm.Helm("test", "blinkchamber", "blinkchamber")
+    release.uninstall(within=1)
+    assert not left
 
 
 def replace_ca(api: Api) -> None:

@@ -197,6 +197,8 @@ class Release:
         self.helm_status()
         with self._watched("uninstall") as client:
             client.uninstall(within)
+        with suppress(Missing):  # Helm leaves the pod of its test
+            self.api.ask("delete the test's pod", f"{CORE}/namespaces/database/pods/platform-test", "DELETE")
         require(lambda: not pods(self.api), within, "no pod is left", every=0.5)
         if purge:
             self._purge(within)
