@@ -71,10 +71,9 @@ def test_a_missing_or_other_program_is_refused(tmp_path: Path) -> None:
         zitadel_program.find(str(program(tmp_path, "OpenBao v2.7.2")))
 
 
-@pytest.mark.parametrize("unfit", ["tls.everywhere=true", "zitadel.generatedIds=false"])
-def test_values_with_which_zitadel_cannot_work_are_refused(tmp_path: Path, unfit: str) -> None:
-    with pytest.raises(PlatformError, match=f"needs {unfit.partition('=')[0]}"):
-        zitadel_program.chosen(load_values((f"zitadel.program={program(tmp_path)}", unfit)))
+def test_fixed_client_ids_are_refused(tmp_path: Path) -> None:
+    with pytest.raises(PlatformError, match=r"needs zitadel\.generatedIds=true"):
+        zitadel_program.chosen(load_values((f"zitadel.program={program(tmp_path)}", "zitadel.generatedIds=false")))
 
 
 def test_zitadel_is_refused_without_network_namespaces(tmp_path: Path) -> None:

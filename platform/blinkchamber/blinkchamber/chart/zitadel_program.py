@@ -50,8 +50,6 @@ def refuse_unfit(values: dict[str, Any]) -> None:
     """Raise PlatformError for values with which ZITADEL itself cannot work."""
     if not runs_program(values):
         return
-    if values["tls"]["everywhere"]:
-        raise PlatformError("zitadel.program needs tls.everywhere=false, because ZITADEL is set up without TLS")
     if not values["zitadel"]["generatedIds"]:
         raise PlatformError("zitadel.program needs zitadel.generatedIds=true, because ZITADEL has no fixed client ids")
 
