@@ -35,7 +35,7 @@ _VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
 _IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
 PATTERNS = (
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
-    re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]+)(?=@)"),
+    re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]{1,200})(?=@)"),
     re.compile(r"(?i)(?P<name>\b(password|identified by)\s+)(E?'([^'\n]|'')*'|\$\$.*?\$\$)"),
     re.compile(r"(?<![\w-])(eyJ[\w-]+\.[\w.-]+|(hv[sbr]\.|gh[pousr]_|glpat-|xox[abp]-)[\w-]{20,}|s\.[^\W_]{24}\b)"),
     re.compile(r"""(?i)(?P<name>(?P<quote>["'])(authorization|cookie): ?)(\\.|(?!(?P=quote)).)+"""),
