@@ -300,3 +300,18 @@ def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
     done = cluster.bash(script, *(f"postgresql/{part}" for part in ("settings", "peers", "vote", "hand-over")))
     assert "handed over to postgresql-1" in done.stderr
     assert done.stdout == paused
+
+
+def test_a_standbys_file_names_its_slot_at_every_moment_of_a_change(cluster: Cluster) -> None:
+    """ALTER SYSTEM writes back what it has read, so a slot that is missing for a moment would stay lost."""
+    (cluster.folder / "pgdata").mkdir()
+    script = """
+        write_upstream postgresql-1
+        slot() { grep -c "^primary_slot_name = 'repmgr_slot_1'" "$PGDATA_DIR/postgresql.auto.conf" >&3 || :; }
+        sed() { command sed "$@"; slot; }
+        write_upstream postgresql-2 3>&1
+        slot 3>&1
+        stands_by_for postgresql-2
+    """
+    done = cluster.bash(script, "postgresql/settings", "postgresql/peers", "postgresql/configure")
+    assert (done.returncode, done.stdout.split()) == (0, ["1", "1"]), done.stderr

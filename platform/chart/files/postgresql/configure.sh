@@ -128,13 +128,14 @@ CONF
 stands_by_for() { grep -q "^primary_conninfo = 'host=$(host_of "$1") " "$PGDATA_DIR/postgresql.auto.conf"; }
 
 # write_upstream NAME: make this server a standby of NAME. Earlier values (after a copy, the source's own) are dropped.
+# The file is replaced in one step, because the new primary's ALTER SYSTEM may read and rewrite it at the same moment.
 write_upstream() {
-  local conf=$PGDATA_DIR/postgresql.auto.conf
+  local conf=$PGDATA_DIR/postgresql.auto.conf draft=$PGDATA_DIR/upstream-$BASHPID.tmp
   touch "$conf"
-  sed -i '/^primary_conninfo\|^primary_slot_name/d' "$conf"
   {
+    sed '/^primary_conninfo\|^primary_slot_name/d' "$conf"
     echo "primary_conninfo = '$(conninfo_of "$1") application_name=$INSTANCE passfile=$PGPASSFILE'"
     echo "primary_slot_name = '$SLOT'"
-  } >>"$conf"
+  } >"$draft" && mv "$draft" "$conf"
   touch "$PGDATA_DIR/standby.signal"
 }
