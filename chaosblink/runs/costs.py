@@ -45,12 +45,14 @@ _ROOM, _ROOM_FOR_QUICK_PROBES = 0.1, 0.6
 """The cores that the usual load must leave idle, and the cores of the reference machine that a quicker pace must."""
 _COSTLY_LOGIN_MS = 200.0
 """Slower logins must leave half of the spare CPU idle, or they could not catch up after an outage."""
+_CORES_FOR_A_BOOT = 4
+"""A lost node of kind boots again with all its pods, which fills fewer cores than these under the usual load."""
 _SCARCE = 0.2
 """Timeouts in a trial are blamed on the machine if its cores were idle for less than this share of the time."""
 _NO_CPU, _TIMEOUTS = "this machine is short of CPU", "operations timed out although this machine had idle CPU"
 
 
-def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
+def measured_rates(target: Target, progress: Callable[[str], None], loses_a_node: bool = False) -> Rates:
     """Return the rates for a platform that has no fault and no other load of this run."""
     spare = None
     if any(map(target.whereabouts, target.instances())):
@@ -59,7 +61,10 @@ def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
         spare = min(spare_cores(), rates.ROUND_CORES)
     found = rates.chosen(costs(target, progress), spare, target.settings)
     found = replace(found, takes_arrivals=extras.of(target).takes_arrivals(spare or 0))
-    in_a_small_cluster = names.in_pod() and (spare or 0) < rates.ROUND_CORES  # Kubernetes needs a core in a failover
+    is_short = (spare or 0) < rates.ROUND_CORES  # Kubernetes needs a core in a failover
+    in_a_small_cluster = names.in_pod() and (
+        is_short or (loses_a_node and (psutil.cpu_count() or 1) < _CORES_FOR_A_BOOT)
+    )
     if found.takes_arrivals and (in_a_small_cluster or not found.arriving):
         why = _NO_CPU if in_a_small_cluster else f"a login takes over {rates.CHEAP_LOGIN_MS:g} ms without any load"
         found = replace(found, lower_load=rates.LOWER_LOADS[0], lowered_because=why)

@@ -215,7 +215,8 @@ class Session:
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        self._rates = _rates(target, folder, progress, options.load) if possible else rates.Rates()
+        loses_a_node = any(each.takes_a_node for each in possible)
+        self._rates = _rates(target, folder, progress, options.load, loses_a_node) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
         offered = {scope.OFFERED: resolver._count_offered(target, chosen)}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load | offered)
@@ -334,11 +335,13 @@ class Session:
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
 
 
-def _rates(target: Target, folder: Path | None, progress: Progress, load: str | None = None) -> rates.Rates:
+def _rates(
+    target: Target, folder: Path | None, progress: Progress, load: str | None = None, loses_a_node: bool = False
+) -> rates.Rates:
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
-    found = costs.measured_rates(target, progress)
+    found = costs.measured_rates(target, progress, loses_a_node)
     if load is not None:
         number, is_share = rates.read_load(load)
         most = capacity.measured(target, progress) if is_share else None

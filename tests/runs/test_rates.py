@@ -107,12 +107,19 @@ def test_a_run_gets_the_first_load_that_its_machine_carries(spare, settings, car
     assert ("usual 22 requests a second, because this machine is short" in found.summary) == (found.arriving < 22)
 
 
-def measured(monkeypatch, spare, obstacle, settings, took=USUAL):
+def measured(monkeypatch, spare, obstacle, settings, took=USUAL, loses_a_node=False):
     for name, stand_in in {"spare_cores": lambda: spare, "costs": lambda *_: took, "_obstacle": obstacle}.items():
         monkeypatch.setattr(costs, name, stand_in)
     extras = SimpleNamespace(takes_arrivals=bool)
     target = SimpleNamespace(instances=lambda: [1], whereabouts=bool, settings=settings, extras=lambda: extras)
-    return costs.measured_rates(target, print)
+    return costs.measured_rates(target, print, loses_a_node)
+
+
+@pytest.mark.parametrize(("cores", "loses_a_node", "load"), [(2, False, 22), (2, True, 10), (4, True, 22)])
+def test_a_node_that_boots_on_our_few_cores_gets_room(cores, loses_a_node, load, monkeypatch):
+    monkeypatch.setattr(costs.names, "in_pod", lambda: True)
+    monkeypatch.setattr(costs.psutil, "cpu_count", lambda: cores)
+    assert measured(monkeypatch, 1, lambda *_: "", {}, loses_a_node=loses_a_node).arriving == load
 
 
 def test_timeouts_beside_idle_cores_do_not_lower_the_usual_load(monkeypatch):
