@@ -14,7 +14,7 @@ from chaosblink._traits import Traits
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.round_facts import RoundFacts
 
-RULES = (0, 7)
+RULES = (0, 8)
 """The release whose rules a new round states as `rules`. Raise it when a new rule would change a stored verdict."""
 SLOW_STRETCHES = (0, 2)
 """Late times are judged by when the machine was slow, and no longer by its speed before the fault."""
