@@ -11,14 +11,13 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import ARRIVALS
-from chaosblink.judgement import _harm, not_timed, own_tests, unbegun
+from chaosblink.judgement import _harm, attempts, not_timed, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement._one_round import Allowed as Allowed
-from chaosblink.judgement._one_round import Checked, check_round, missing_load
+from chaosblink.judgement._one_round import Checked, check_round
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import LOCUST_RATE
-from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
@@ -27,7 +26,7 @@ from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, read_run
 
 Word = Judgement
 TIMING_REPEATS = 2
-"""How often a round is retried at most if our clients fell behind."""
+"""How often a round is repeated at most."""
 STOPPED, MACHINE_CARRIES = "stopped", "machine-carries-the-platform"
 """The key of plan.json that says why a slow machine stopped the run early, and the id of the matching verdict."""
 CONFORMANCE = "conformance.json"
@@ -44,8 +43,8 @@ class Verdict:
     `configured_bound` is what the live settings allow, in ms. `evidence` lists paths relative to the run's folder, and
     `reproduce` is the command that repeats the worst round.
 
-    `not_counted` gives the reason for each round that passed while our clients fell behind, and was retried. A round
-    that missed its bound always counts.
+    `not_counted` gives the reason for each attempt whose place another one has taken. An attempt that broke the
+    promise always counts.
     """
 
     experiment: str
@@ -111,17 +110,25 @@ def _conformance(run: Path) -> list[Verdict]:
     return found or [_nothing("conformance", "conformance", f"{CONFORMANCE} holds no verdict")]
 
 
-def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Verdict]:
+def check_rounds(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Checked]:
+    """Return the findings of each of an experiment's rounds."""
+    mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
+    return [check_round(each, mine, allowed) for each in experiment.rounds]
+
+
+def judge_experiment(
+    run: Run, experiment: RunExperiment, promises: Sequence[Promise], checked: Sequence[Checked] = ()
+) -> list[Verdict]:
     """Return the verdicts on one experiment that `read_run` has loaded, in the order of the promises.
 
     An experiment that no promise names is a user's own. It must keep the promises for every experiment, and those for
     users' experiments. A promise is skipped if it needs a file that the run's release did not record,
-    or arriving people that the run did not have.
+    or arriving people that the run did not have. Pass `checked` if `check_rounds` has already run.
     """
-    mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
+    mine = _about(run, experiment, promises)
     if not mine:
         return [_nothing(experiment.name, "none", f"promises.yaml holds no promise for {experiment.name}")]
-    checked = [check_round(each, mine, allowed) for each in experiment.rounds]
+    checked = checked or check_rounds(run, experiment, promises)
     left_out = unbegun.why_not_begun([each.outline for each in checked])
     begun = [each for each in checked if str(each.outline.number) not in left_out]
     if not any(each.outline.settings.get(LOCUST_RATE) for each in checked):  # its users waited for each answer
@@ -216,7 +223,7 @@ def paragraph(verdict: Verdict) -> str:
 
 def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[Checked]) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
-    judged, not_counted = _counted(checked, promise)
+    judged, not_counted = attempts.counted(checked, promise)
     word: Word = min((finding.verdict for _, finding in judged), key=WORST_FIRST.index, default="unknown")
     deciding = [each for each in judged if each[1].verdict == word]
     if word == "pass" and not (deciding := [each for each in deciding if _hits_its_set(each[0], promise)]):
@@ -254,38 +261,10 @@ def _hits_its_set(recorded: Round, promise: Promise) -> bool:
     return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
 
 
-def _counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
-    """Return the findings that count, and the reason for each round that does not count, by its number.
-
-    If our clients stood still or sent too little, and could have missed a breach, the retry counts instead. If no
-    attempt at a round counts, the last attempt is at best not timed. All other findings count.
-    """
-    judged, not_counted, timed = [], {}, set()
-    last_try = {each.outline.repeats or each.outline.number: each for each in checked}
-    for each in checked:
-        recorded, finding = each.outline, each.findings[promise.id]
-        planned = recorded.repeats or recorded.number
-        if not (stood_still := each.blind_spots.get(promise.id)):
-            judged.append((recorded, finding))
-            timed.add(planned)
-        elif each is last_try[planned] and planned not in timed:
-            untimed = Finding("not timed", finding.measured, stood_still)
-            judged.append((recorded, untimed if finding.verdict == "pass" else finding))
-        else:
-            not_counted[str(recorded.number)] = stood_still
-    return judged, not_counted
-
-
 def still_disturbed(run: Run) -> list[int]:
-    """Return the planned rounds in whose last try our clients could have missed a breach. `run` has one experiment."""
+    """Return the planned rounds in which our clients could still have missed a breach. `run` has one experiment."""
     [experiment] = run.experiments
-    timed = [each for each in _about(run, experiment, promise_file.of_run(run.folder)) if checker(each.checker).TIMING]
-    last_try = {
-        each.repeats or each.number: missing_load(each)
-        or (disturbance(each) and check_round(each, timed, {}).blind_spots)
-        for each in experiment.rounds
-    }
-    return [number for number, blind in last_try.items() if blind]
+    return list(attempts.due(check_rounds(run, experiment, promise_file.of_run(run.folder)), strict=True))
 
 
 def _measured(findings: list[Finding]) -> dict[str, Any]:

@@ -68,7 +68,7 @@ class Summary:
     not_run: dict[str, list[str]]
     """What was not run, by reason. Conformance tests that do not apply to this platform are only counted."""
     timed_again: list[str] = field(default_factory=list)
-    """Rounds that were in time but had late clients, or had a false start; each was repeated."""
+    """Attempts whose place a repeat has taken, and false starts, each with its reason."""
     comparison: str = ""
     """One sentence on what changed since the baseline; empty without one."""
     stand_ins: list[str] = field(default_factory=list)
@@ -189,11 +189,12 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
 
 
 def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
-    """List each round whose good time did not count, with the reason."""
+    """List each attempt that did not count for a promise, with the fullest of its reasons."""
     found: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
         for number, why in (verdict.get("not_counted") or {}).items():
-            found.setdefault((str(verdict.get("experiment")), number), str(why))
+            attempt = (str(verdict.get("experiment")), number)
+            found[attempt] = max(found.get(attempt, ""), str(why), key=len)
     return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
 
 

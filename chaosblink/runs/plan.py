@@ -40,9 +40,11 @@ class PlannedRound:
     command: str
     """Repeats exactly this round."""
     repeats: int | None = None
-    """The number of the disturbed round that this one repeats; None if it is no repeat."""
+    """The number of the round that this one repeats; None if it is no repeat."""
     false_starts: tuple[str, ...] = ()
     """Why earlier starts of this round ended before their fault."""
+    retimes: bool = False
+    """Whether it repeats a round that the machine left untimed, whose late times it may therefore replace."""
 
 
 def order(names: Iterable[str], seed: int | None) -> list[str]:

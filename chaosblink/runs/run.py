@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
@@ -14,7 +15,7 @@ from chaosblink import plugins
 from chaosblink.clients.locust import USERS
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
-from chaosblink.judgement import own_tests, promises, reruns, verdicts
+from chaosblink.judgement import attempts, own_tests, promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
@@ -27,6 +28,7 @@ from chaosblink.report.terminal import Terminal
 from chaosblink.runs import (
     capacity,
     costs,
+    for_pytest,
     load_search,
     plan,
     rates,
@@ -200,7 +202,7 @@ class Session:
         folder: Path | None,
     ) -> None:
         self._target, self._weakened, self._progress = target, options.weakened, progress
-        self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
+        self._strict, self._slow_machine = options.strict, options.slow_machine
         self._chosen = {each.name: each for each in without.numbered(plan.ordered(chosen, options.seed))}
         resolved = resolver.on(target, chosen, options)
         self._not_run, possible = resolved.refusals, resolved.possible
@@ -243,34 +245,41 @@ class Session:
     def recording(self, name: str) -> Recording:
         """Run the experiment's rounds (once a session) and judge them; rounds that are missing are judged unknown."""
         if name not in self._recordings:
+            judged = None
             if why := self._not_run.get(name):
                 self._progress(f"{name} is not run: {why}")
             elif self._unwell_in:
                 first = next(each for each in self._plan if each.experiment == name)
                 self._ended_early(self._chosen[name], first, f"the platform was unwell before {self._unwell_in}")
             else:
-                self._run(self._chosen[name], [each for each in self._plan if each.experiment == name])
-            recorded = read_run(self.folder, only=name)
-            judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promises.of_run(self.folder))
-            self._recordings[name] = Recording(name, judged)
+                judged = self._run(self._chosen[name], [each for each in self._plan if each.experiment == name])
+            self._recordings[name] = Recording(name, judged or self._judge(name)[0])
         return self._recordings[name]
 
-    def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
-        """Run the rounds. Retry a round up to twice if our clients fell behind and could have missed a breach."""
-        due = planned
-        for _ in range(1 + (self._repeats if chosen.sees_recovery else 0)):
+    def _judge(self, name: str) -> tuple[list[verdicts.Verdict], dict[int, attempts.Cause]]:
+        """Return an experiment's verdicts so far, and the planned rounds that need another attempt."""
+        recorded, promised = read_run(self.folder, only=name), promises.of_run(self.folder)
+        checked = verdicts.check_rounds(recorded, recorded.experiments[0], promised)
+        judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promised, checked)
+        return judged, attempts.due(checked, self._strict, self._slow_machine)
+
+    def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> list[verdicts.Verdict]:
+        """Run the rounds, repeat each up to twice if it needs another attempt, and return the verdicts."""
+        due, repeats_left = planned, verdicts.TIMING_REPEATS if _can_repeat(chosen) else 0
+        while True:
             try:
-                if not self._finish(chosen, due):
-                    return
+                all_ended = self._finish(chosen, due)
             except KeyboardInterrupt:
                 self._interrupted(due)
                 raise
-            last = max(each.round for each in due)
-            disturbed = verdicts.still_disturbed(read_run(self.folder, only=chosen.name))
-            repeated = [each for each in planned if each.round in disturbed]
-            due = [plan.repeat(each, last + number) for number, each in enumerate(repeated, 1)]
-            if not due or chosen.storm_s:  # a storm lasts as long as the user asked
-                return
+            judged, causes = self._judge(chosen.name)
+            repeated = [each for each in planned if each.round in causes]
+            if not (all_ended and repeated and repeats_left):
+                return judged
+            last, due, repeats_left = due[-1].round, [], repeats_left - 1
+            for number, each in enumerate(repeated, last + 1):
+                self._progress(f"{chosen.name}: round {each.round} is repeated, because {causes[each.round]}")
+                due.append(replace(plan.repeat(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
 
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended; a round may start again after a false start."""
@@ -333,6 +342,11 @@ class Session:
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
+
+
+def _can_repeat(chosen: Experiment) -> bool:
+    """Return whether a round may run again. A storm lasts as long as the user asked, and a test's block runs once."""
+    return chosen.sees_recovery and not chosen.storm_s and for_pytest.BLOCK not in os.environ
 
 
 def _rates(

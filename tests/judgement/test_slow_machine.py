@@ -12,10 +12,10 @@ import pytest
 from blinkchamber.runs.run import run
 from chaosblink._retired.early_rounds import allowance
 from chaosblink.history import Event, Operation
-from chaosblink.judgement import machine, promises
+from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_disturbed
+from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment, still_disturbed
 from chaosblink.platforms import PlatformError
 from chaosblink.runs.options import Options
 from tests.support.synthetic_history import T0, a_round, around, role
@@ -246,10 +246,47 @@ def test_a_slow_machine_does_not_excuse_a_timer_that_outlasts_the_bound(detects_
 
 
 @pytest.mark.parametrize("name", [name for name in list(MACHINES)[2:] if name != "an early release with late clients"])
-def test_a_good_repeat_does_not_replace_a_late_round(name: str) -> None:
+def test_a_repeat_for_another_cause_does_not_replace_a_late_round(name: str) -> None:
     verdict = judged(back_after(3 * BOUND_S - 0.1, MACHINES[name]), back_after(3, signals(), number=2, repeats=1))
     assert (verdict.verdict, verdict.not_counted) == ("not timed", {})
     assert verdict.measured["rounds"] == pytest.approx([17_900, 3000], abs=20)
+
+
+def due(*rounds: Round, **options: bool) -> dict[int, attempts.Cause]:
+    return attempts.due(check_rounds(Run(Path()), RunExperiment(EXPERIMENT, list(rounds)), PROMISES), **options)
+
+
+def untimed(number: int = 1, **settings: Any) -> Round:
+    return back_after(8, signals(work=1.5), number, **settings)
+
+
+def test_an_untimed_round_is_due_until_an_attempt_is_timed() -> None:
+    rounds = [untimed(), back_after(3, number=2)]
+    assert due(*rounds) == {1: attempts.Cause.UNTIMED}
+    rounds.append(untimed(3, repeats=1, retimes=True))
+    assert (list(due(*rounds)), judged(*rounds).verdict) == ([1], "not timed")
+    rounds.append(back_after(4, number=4, repeats=1, retimes=True))
+    verdict = judged(*rounds)
+    assert (due(*rounds), verdict.verdict, list(verdict.not_counted)) == ({}, "pass", ["1", "3"])
+    assert verdict.measured["rounds"] == pytest.approx([3000, 4000], abs=20)
+    assert "work took 1.5 times as long" in verdict.not_counted["1"]
+
+
+def test_options_and_broken_promises_keep_an_untimed_round_from_being_repeated() -> None:
+    assert not due(untimed(), strict=True)
+    assert not due(untimed(), slow_machine=True)
+    assert not due(back_after(5.9, [stall(400)]), slow_machine=True)
+    assert not due(untimed(), back_after(8, number=2, repeats=1, retimes=True))
+
+
+def test_a_failure_of_any_attempt_counts() -> None:
+    assert judged(untimed(), back_after(8, number=2, repeats=1, retimes=True)).verdict == "fail"
+    assert judged(back_after(8), back_after(3, number=2, repeats=1, retimes=True)).verdict == "fail"
+
+
+def test_a_repeat_with_late_clients_does_not_replace_an_untimed_round() -> None:
+    rounds = untimed(), back_after(5.9, [stall(400)], number=2, repeats=1, retimes=True)
+    assert (list(due(*rounds)), judged(*rounds).verdict) == ([1], "not timed")
 
 
 def test_a_late_repeat_counts_although_its_round_was_in_time() -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.runs import suites
-from chaosblink.judgement import verdicts
+from chaosblink.judgement import attempts, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.report.publish import publish
@@ -54,7 +54,7 @@ def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     monkeypatch.setattr(run, "run_rounds", made)
     monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
-    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [])
+    monkeypatch.setattr(attempts, "due", lambda *_: {})
     return made
 
 
@@ -97,7 +97,7 @@ def test_a_report_written_during_the_run_is_replaced(
 def test_a_disturbed_round_is_run_again_at_most_twice(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [2])
+    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([2], attempts.Cause.LATE_CLIENTS))
     session.recording("edge-kill")
     assert rounds.done == [("edge-kill", number) for number in (1, 2, 3, 4)]
     repeats = [json.loads((session.folder / f"edge-kill/round-0{n}/round.json").read_text())["repeats"] for n in (3, 4)]
@@ -105,18 +105,44 @@ def test_a_disturbed_round_is_run_again_at_most_twice(
 
 
 def test_the_repeat_of_a_chosen_round_gets_a_later_number(session, rounds, monkeypatch):
-    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [2])
+    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([2], attempts.Cause.LATE_CLIENTS))
     session._plan = [each for each in session._plan if each.round == 2]
     session.recording("edge-kill")
     assert rounds.done == [("edge-kill", number) for number in (2, 3, 4)]
 
 
-def test_a_slow_machine_repeats_no_round(
-    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+@pytest.mark.parametrize("option", ["strict", "slow_machine"])
+def test_the_options_decide_which_rounds_are_due(
+    session: run.Session, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, option: str
 ) -> None:
-    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [2])
-    slow = run.Session(session._target, CHOSEN, Options(rounds=2, seed=5, slow_machine=True), print, tmp_path / "slow")
-    slow.recording("edge-kill")
+    asked = []
+    monkeypatch.setattr(attempts, "due", lambda _, *options: asked.append(options) or {})
+    options = replace(Options(rounds=1, seed=5), **{option: True})
+    run.Session(session._target, CHOSEN, options, print, tmp_path / option).recording("edge-kill")
+    assert asked == [(option == "strict", option == "slow_machine")]
+
+
+@pytest.mark.parametrize("cause", attempts.Cause)
+def test_only_the_repeat_of_an_untimed_round_may_replace_its_times(
+    session: run.Session, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], cause: attempts.Cause
+) -> None:
+    monkeypatch.setattr(attempts, "due", lambda checked, *_: {1: cause} if len(checked) == 2 else {})
+    session.recording("edge-kill")
+    [recorded] = read_run(session.folder, only="edge-kill").experiments
+    assert [each.settings["retimes"] for each in recorded.rounds] == [False, False, cause is attempts.Cause.UNTIMED]
+    assert f"round 1 is repeated, because {cause}" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("kind", ["storm", "block"])
+def test_a_storm_and_a_round_with_a_tests_block_are_not_repeated(
+    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    monkeypatch.setattr(attempts, "due", lambda *_: {1: attempts.Cause.UNTIMED})
+    if kind == "storm":
+        monkeypatch.setattr(experiment.Experiment, "storm_s", 60)
+    else:
+        monkeypatch.setenv(run.for_pytest.BLOCK, "block")
+    session.recording("edge-kill")
     assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
 
 
@@ -166,11 +192,11 @@ def test_only_an_error_before_the_fault_on_a_saturated_machine_is_a_false_start(
 def test_a_repeat_that_cannot_begin_counts_for_nothing(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def disturbed(_: Any) -> list[int]:
+    def disturbed(*_: Any) -> dict[int, attempts.Cause]:
         rounds.refused = "no steady state"
-        return [1]
+        return {1: attempts.Cause.LATE_CLIENTS}
 
-    monkeypatch.setattr(verdicts, "still_disturbed", disturbed)
+    monkeypatch.setattr(attempts, "due", disturbed)
     judged = session.recording("edge-kill").verdicts
     assert not [each.why for each in judged if "no steady state" in each.why]
     assert (session.folder / "edge-kill/without-fault-03/round.json").exists()
@@ -180,7 +206,7 @@ def test_a_repeat_that_cannot_begin_counts_for_nothing(
 def test_an_interrupted_repeat_is_kept_but_not_judged(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, interrupted: int, judged: list[int]
 ) -> None:
-    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [1, 2])
+    monkeypatch.setattr(attempts, "due", lambda *_: dict.fromkeys([1, 2], attempts.Cause.LATE_CLIENTS))
     rounds.interrupted_in = interrupted
     with pytest.raises(KeyboardInterrupt):
         session.recording("edge-kill")

@@ -56,10 +56,17 @@ class _Cost:
     stalled_ms: float
     late_clients: bool
     starved: bool
+    planned: int
+    """The number of the planned round at which this is an attempt."""
+    retimes: bool
 
 
 def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
-    return [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
+    """Return the rounds' costs. A repeat of an untimed round takes the place of its earlier attempts."""
+    found: list[_Cost] = []
+    for cost in filter(None, (_cost(folder, paths) for folder in sorted(experiment.glob("round-*")))):
+        found = [*(each for each in found if not (cost.retimes and each.planned == cost.planned)), cost]
+    return found
 
 
 @cache
@@ -77,4 +84,12 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
     longest = max(found, key=lambda path: path.downtime_ms)
     spans = [(recorded.t0 + int(start * 1e6), recorded.t0 + int(end * 1e6)) for start, end in longest.spans]
     slow_ms, stalled_ms = (milliseconds(overlap(each, spans)) for each in (untimed(recorded), stalls(recorded)))
-    return _Cost(longest.downtime_ms, slow_ms, stalled_ms, bool(disturbance(recorded)), starved(recorded, spans))
+    return _Cost(
+        longest.downtime_ms,
+        slow_ms,
+        stalled_ms,
+        late_clients=bool(disturbance(recorded)),
+        starved=starved(recorded, spans),
+        planned=recorded.repeats or recorded.number,
+        retimes=bool(recorded.settings.get("retimes")),
+    )

@@ -36,6 +36,7 @@ class RoundFacts(TypedDict, total=False):
     delay_ms: int
     command: str
     repeats: int | None
+    retimes: bool
     false_starts: Sequence[str]
 
     # The platform before the fault.

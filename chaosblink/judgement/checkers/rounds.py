@@ -123,7 +123,7 @@ class Round:
 
     @property
     def repeats(self) -> int | None:
-        """The number of the disturbed round that this round retries; None for a planned round."""
+        """The number of the round that this one repeats; None for a planned round."""
         return self.settings.get("repeats")
 
     @cached_property

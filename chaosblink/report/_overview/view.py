@@ -18,7 +18,7 @@ HEADINGS = {
     "slowest": "Slowest login",
     "data": "Data lost",
 }
-AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
+AGAIN = "Rounds that were repeated"
 LEFT = "Left on your systems"
 _MOST = 3
 """The most repeated rounds that the first page lists."""

@@ -1,0 +1,96 @@
+"""Decides which rounds are repeated, and which attempts at a round count for a promise. A failure always counts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+
+from chaosblink.judgement._one_round import Checked
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.promises import Promise
+
+
+class Cause(StrEnum):
+    """Why a round is repeated."""
+
+    UNTIMED = "the machine left it untimed"
+    LATE_CLIENTS = "our clients fell behind"
+
+
+def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = False) -> dict[int, Cause]:
+    """Return the planned rounds that need another attempt, each with the first cause that applies."""
+    found = {}
+    for number, attempts in _by_round(checked).items():
+        causes = {
+            Cause.UNTIMED: not (strict or slow_machine) and _is_left_untimed(attempts),
+            Cause.LATE_CLIENTS: not slow_machine and _has_blind_spot(attempts),
+        }
+        if cause := next((cause for cause, applies in causes.items() if applies), None):
+            found[number] = cause
+    return found
+
+
+def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
+    """Return the findings that count, and the reason for each attempt that does not count, by its number.
+
+    If our clients could have missed a breach, another attempt counts instead. If no attempt at a round counts, the
+    last one is at best not timed. A timed attempt takes the place of one that the machine left untimed.
+    """
+    judged, not_counted, by_round = [], {}, _by_round(checked)
+    for each in checked:
+        recorded, finding = each.outline, each.findings[promise.id]
+        attempts, blind = by_round[recorded.repeats or recorded.number], each.blind_spots.get(promise.id)
+        if blind and each is attempts[-1] and all(promise.id in one.blind_spots for one in attempts):
+            untimed = Finding("not timed", finding.measured, blind)
+            judged.append((recorded, untimed if finding.verdict == "pass" else finding))
+        elif why := blind or _why_replaced(each, attempts, promise):
+            not_counted[str(recorded.number)] = why
+        else:
+            judged.append((recorded, finding))
+    return judged, not_counted
+
+
+def _by_round(checked: Sequence[Checked]) -> dict[int, list[Checked]]:
+    found: dict[int, list[Checked]] = {}
+    for each in checked:
+        found.setdefault(each.outline.repeats or each.outline.number, []).append(each)
+    return found
+
+
+def _has_blind_spot(attempts: Sequence[Checked]) -> bool:
+    """Return whether a promise could have been broken unseen in every attempt."""
+    return any(all(promise in each.blind_spots for each in attempts) for promise in attempts[-1].blind_spots)
+
+
+def _is_left_untimed(attempts: Sequence[Checked]) -> bool:
+    """Return whether a late time still needs a timed attempt, and no promise is broken."""
+    if any(_with_verdict(each, "fail") for each in attempts):
+        return False
+    return any(
+        not _replacements(attempts, promise) for each in attempts for promise in _with_verdict(each, "not timed")
+    )
+
+
+def _why_replaced(attempt: Checked, attempts: Sequence[Checked], promise: Promise) -> str:
+    """Return why another attempt takes this one's place for a promise; empty if none does."""
+    finding, timed = attempt.findings[promise.id], _replacements(attempts, promise.id)
+    if finding.verdict == "not timed" and timed:
+        return f"{Cause.UNTIMED}: {finding.why}"
+    if finding.verdict == "pass" and checker(promise.checker).TIMING and _with_verdict(attempt, "not timed"):
+        # Its good times come from a slow machine too, and would distort a comparison.
+        return Cause.UNTIMED.value if any(not _with_verdict(each, "not timed") for each in timed) else ""
+    return ""
+
+
+def _replacements(attempts: Sequence[Checked], promise: str) -> list[Checked]:
+    """Return the attempts that have timed a promise, if the round was repeated for being untimed."""
+    if not any(each.outline.settings.get("retimes") for each in attempts):
+        return []
+    seen = (each for each in attempts if promise not in each.blind_spots)
+    return [each for each in seen if each.findings[promise].verdict in ("pass", "fail")]
+
+
+def _with_verdict(attempt: Checked, verdict: str) -> list[str]:
+    return [promise for promise, finding in attempt.findings.items() if finding.verdict == verdict]
