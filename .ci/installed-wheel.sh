@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # BlinkChaos as people install it: a wheel, by Debian's own Python, outside the checkout and where the path has a space.
 # Called in an empty folder, it must keep every promise about one killed leader and write its report there.
-# Vault cannot be fetched in that run, so it must fall back to OpenBao; `make test` kills HashiCorp Vault's leader.
+# That run has no network, so it asks for OpenBao; `make test` kills HashiCorp Vault's leader.
 #
 #   installed-wheel.sh [--no-run]    with --no-run, only list the experiments
 #
@@ -43,7 +43,7 @@ ALL_PROXY=socks://$nowhere https_proxy=http://$nowhere BAO_ADDR=http://$nowhere 
   XDG_CACHE_HOME=$folder/cache CHAOSBLINK_CONDA_FORGE=http://$nowhere/conda-forge \
   VAULT_NAMESPACE=team-a PYTEST_ADDOPTS="--exitfirst --collect-only" \
   chaosblink run --name installed --experiment vault-leader-kill --rounds 1 --confirm \
-  --set monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false
+  --set vault.product=openbao,monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false
 compgen -G 'reports/runs/*/index.html' >/dev/null || fail "no report in the folder it was called in"
 grep --quiet 'OpenBao 2' reports/runs/*/index.html || fail "the report does not name OpenBao"
 echo "installed-wheel.sh: $version works from its wheel, $SECONDS s"

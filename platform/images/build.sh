@@ -53,7 +53,7 @@ done
 if [[ -z ${HASHICORP_VAULT+set} && " ${ONLY[*]:-vault} " == *[\ -]"vault "* ]]; then
   HASHICORP_VAULT=$CACHE/vault/vault
   [[ -x $HASHICORP_VAULT ]] || HASHICORP_VAULT=$("$ROOT/scripts/deploy-umbrella.sh" fetch-vault) ||
-    say "the images with HashiCorp Vault are left out, so a new platform runs OpenBao"
+    refuse "set HASHICORP_VAULT to the path of Vault's program, or to an empty text to build only for OpenBao"
 fi
 [[ -n ${HASHICORP_VAULT:-} ]] || LEFT_OUT+=" vault backup-vault"
 [[ " ${LEFT_OUT:-} " != *" backup "* ]] || LEFT_OUT+=" backup-vault"

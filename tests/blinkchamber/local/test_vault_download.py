@@ -1,4 +1,4 @@
-"""A new platform downloads HashiCorp Vault, here from a mirror on loopback, or else falls back to OpenBao."""
+"""A new platform downloads HashiCorp Vault, here from a mirror on loopback, and never falls back to OpenBao."""
 
 from __future__ import annotations
 
@@ -67,8 +67,9 @@ def test_a_truncated_program_is_replaced() -> None:
 
 
 @pytest.mark.parametrize("problem", ["wrong checksum", "404", "no build is pinned", "invalid port", "no connection"])
-def test_only_a_user_who_chose_no_product_gets_openbao(
-    package: Path, monkeypatch: pytest.MonkeyPatch, problem: str
+@pytest.mark.parametrize("values", [(), ("vault.product=vault",)])
+def test_a_failed_download_stops_the_run_and_names_the_choice(
+    package: Path, monkeypatch: pytest.MonkeyPatch, problem: str, values: tuple[str, ...]
 ) -> None:
     {
         "wrong checksum": lambda: package.write_bytes(package.read_bytes() + b"x"),
@@ -77,10 +78,9 @@ def test_only_a_user_who_chose_no_product_gets_openbao(
         "invalid port": lambda: monkeypatch.setenv(download.MIRROR, "http://127.0.0.1:hush"),
         "no connection": lambda: monkeypatch.setenv(download.MIRROR, f"http://me:hush@127.0.0.1:{free_port()}"),
     }[problem]()
-    program, said = chosen()
-    assert (program, problem in said, "runs OpenBao" in said, "hush" in said) == (None, True, True, False), said
-    with pytest.raises(PlatformError, match=rf"^.*{problem}.*vault\.program=PATH$"):
-        chosen("vault.product=vault")
+    with pytest.raises(PlatformError, match=rf"^.*{problem}.*vault\.program=PATH.*vault\.product=openbao$") as raised:
+        chosen(*values)
+    assert "hush" not in str(raised.value)
     assert [file for file in download.place().parent.glob("*") if file.stat().st_size] == []
 
 

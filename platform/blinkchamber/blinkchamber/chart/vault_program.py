@@ -19,10 +19,7 @@ find = Program("HashiCorp Vault", "vault", "version", rb"Vault v([^\s,]*)", HOW_
 
 
 def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
-    """Return Vault's program for a new platform, or None for OpenBao.
-
-    If Vault cannot be had, fall back to OpenBao; PlatformError instead if the values ask for Vault.
-    """
+    """Return Vault's program for a new platform, or None if the values need none; PlatformError if it is missing."""
     vault = values["vault"]
     product = vault.get("product")
     if product == "openbao" or not vault.get("enabled", True):
@@ -36,9 +33,6 @@ def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
         program, version = find(str(_vault_download.fetch(progress)))
     except PlatformError as error:
         problem = f"HashiCorp Vault cannot be fetched ({str(error).removesuffix(f': {HOW_TO_GET}')})"
-        if product:
-            raise PlatformError(f"{problem}: {HOW_TO_GET}") from None
-        progress(f"{problem}, so this platform runs OpenBao; see docs/guides/vault.md")
-        return None
+        raise PlatformError(f"{problem}: {HOW_TO_GET}, or test OpenBao with --set vault.product=openbao") from None
     progress(f"HashiCorp Vault {version}, licence BUSL-1.1; --set vault.product=openbao runs OpenBao instead")
     return program

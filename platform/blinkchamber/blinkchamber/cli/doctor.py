@@ -184,7 +184,7 @@ def _programs() -> list[Check]:
 def _vault() -> list[Check]:
     name = "HashiCorp Vault"
     if not os.path.lexists(cached := _vault_download.place()):
-        return [Check(name, False, "not downloaded yet; a new platform fetches it, or else runs OpenBao")]
+        return [Check(name, False, "not downloaded yet; a new platform fetches it, unless it runs OpenBao")]
     try:
         program, version = vault_program.find(str(cached))
     except PlatformError as error:
