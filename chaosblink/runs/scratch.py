@@ -13,7 +13,7 @@ import tenacity
 
 from chaosblink import components
 from chaosblink.clients import stores, workload
-from chaosblink.clients.paths import logins_of
+from chaosblink.clients.paths import Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.interrupts import undisturbed
@@ -39,7 +39,8 @@ NEXT_STEP = "`chaosblink rollback --platform FILE` or the next run tries again"
 def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -> Iterator[list[Spec]]:
     """Yield a list that collects each round's writer specs. On exit, remove the data of these writers and the streams.
 
-    Data that cannot be removed is printed and reported, and counts as residue of the last round's fault.
+    Data that cannot be removed is printed and reported, and counts as residue of the last round's fault. Sessions
+    do not count, because they expire.
     """
     written: list[Spec] = []
     within = PATIENCE_S
@@ -57,14 +58,21 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
                 unseen, specs = _unseen(written), [*written, streams.told]
                 left = _remove_moved(target, specs, unseen)
                 left += remove(target, [], within=0) if unseen else remove(target, specs, within)
-                sessions = logins_of(streams.told).end_remaining()
-                advised = [f"{line}; {NEXT_STEP}" for line in left]
-                advised += [f"{line}; end them at the provider, or let them expire" for line in sessions]
+                advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(streams.told))
                 _report(Path(streams.told.folder).parents[1], advised, progress)
-                left += sessions
             if left and written and (file := Path(written[-1].folder, "round.json")).exists():
                 about = json.loads(file.read_text())
                 file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
+
+
+def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
+    """End the sessions of the login prober, which outlasts the clean-up of a run's last experiment."""
+    for line in _end_sessions(workload.logins(target)):
+        progress(f"could not remove {line}")
+
+
+def _end_sessions(logins: Logins) -> list[str]:
+    return [f"{line}; end them at the provider, or let them expire" for line in logins.end_remaining()]
 
 
 def _unseen(written: list[Spec]) -> dict[str, _Unseen]:

@@ -14,6 +14,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+import psutil
+
 from chaosblink.products.identity.login import LoginFailed, Request
 
 PAUSES_S = (2.0, 20.0)
@@ -39,7 +41,7 @@ class Ledger:
         """Note a new login, or the new way to end one that was renewed."""
         login = OpenLogin(renews.id if renews else secrets.token_hex(8), ending)
         request = asdict(ending) | {"body": ending.body.decode()} if ending else None
-        _append(self._file, json.dumps({"id": login.id, "user": user, "ending": request}))
+        _append(self._file, json.dumps({"id": login.id, "user": user, "ending": request, "pid": os.getpid()}))
         return login
 
     def ended(self, login: OpenLogin) -> None:
@@ -47,9 +49,11 @@ class Ledger:
         _append(self._file, json.dumps({"id": login.id}))
 
     def remaining(self) -> list[OpenLogin]:
-        """Return the logins that are still open."""
-        last = {line["id"]: line for line in self._lines()}
-        return [OpenLogin(name, _request(line["ending"])) for name, line in last.items() if "user" in line]
+        """Return the open logins, except those of other clients that still run and will end them."""
+        lines = self._lines()
+        running, last = _other_clients(lines), {line["id"]: line for line in lines}
+        left = [line for line in last.values() if "user" in line and line.get("pid") not in running]
+        return [OpenLogin(line["id"], _request(line["ending"])) for line in left]
 
     def most_beside(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
         """Return the most logins of its user that began between it and `until`, and were open at the same time."""
@@ -68,8 +72,9 @@ class Ledger:
         return most
 
     def clear(self) -> None:
-        """Forget all logins."""
-        self._file.unlink(missing_ok=True)
+        """Forget all logins, unless another client still notes its own."""
+        if not _other_clients(self._lines()):
+            self._file.unlink(missing_ok=True)
 
     def admit(self, user: str) -> int:
         """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out."""
@@ -97,6 +102,11 @@ class Ledger:
     def _lines(self) -> list[dict[str, Any]]:
         lines = self._file.read_text().splitlines(keepends=True) if self._file.exists() else []
         return [json.loads(line) for line in lines if line.endswith("\n")]
+
+
+def _other_clients(lines: list[dict[str, Any]]) -> set[int]:
+    """Return the pids of the other processes that have logged in, and still run."""
+    return set(filter(psutil.pid_exists, {line["pid"] for line in lines if "pid" in line} - {os.getpid()}))
 
 
 def _request(stored: dict[str, Any] | None) -> Request | None:

@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import subprocess
+import sys
 import threading
 from contextlib import suppress
 from types import SimpleNamespace
@@ -14,6 +16,7 @@ from chaosblink.products.identity import login_ledger, openid, trial
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.sessions import OpenIdSessions
+from chaosblink.runs import scratch
 from chaosblink.waiting import until
 from tests.support.servers.provider import ISSUER, Provider, serving
 
@@ -133,6 +136,36 @@ def test_logins_that_cannot_be_ended_are_ended_later_or_reported(provider, route
     provider.revocation_status = 503
     probe(route, 2)
     assert openid.end_remaining(route) == ["2 sessions of the test users in identity"]
+
+
+def test_a_login_in_flight_is_no_leftover_until_its_client_has_ended(provider, route):
+    """The prober goes on between two experiments, while the run ends the sessions of the first."""
+    program = f"""
+import asyncio
+from chaosblink.clients.connections import Attempt
+from chaosblink.products.identity.openid import OpenIdPath, OpenIdRoute
+path = OpenIdPath({route!r})
+asyncio.run(path.log_in(path.accounts[0], Attempt("1", 0, 0, 0)))
+print(flush=True)
+input()
+"""
+    with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as prober:
+        prober.stdout.readline()
+        assert (openid.end_remaining(route), len(provider.sessions)) == ([], 1)
+        prober.kill()
+    assert (openid.end_remaining(route), provider.sessions) == ([], {})
+
+
+def test_a_session_that_cannot_be_ended_is_named_but_is_no_residue_of_the_fault(monkeypatch, tmp_path):
+    (folder := tmp_path / "experiment/round-01").mkdir(parents=True)
+    (folder / "round.json").write_text("{}")
+    told = SimpleNamespace(folder=str(folder))
+    monkeypatch.setattr(scratch, "remove", lambda *_: [])
+    monkeypatch.setattr(scratch, "logins_of", lambda _: SimpleNamespace(end_remaining=lambda: ["1 session"]))
+    with scratch.removed(None, SimpleNamespace(told=told), lambda _: None) as written:
+        written.append(told)
+    assert "1 session" in (tmp_path / scratch.LEFT_BEHIND).read_text()
+    assert (folder / "round.json").read_text() == "{}"
 
 
 def test_a_refused_password_gets_three_tries_from_all_clients_together(provider, route, monkeypatch):
