@@ -5,6 +5,7 @@
 #   bound      may name the key of the description that holds it: back_within, redundant_within or may_lose
 #   needs      what the platform must have (true) or lack (false):
 #                store          the fault hits a store, or a server in front of one; a name asks for that store
+#                described      the platform file has an entry for the component under fault
 #                other_stores   the platform has a store that is not hit
 #                safe_stores    it has a store that may lose nothing
 #                may_lose       the description lets the store under fault lose its last writes
@@ -15,12 +16,13 @@
 #                logins         the platform has an identity provider
 #   for_each   `path` makes one promise for each path of the user's application, with its $name and $path;
 #              `read_back` for each path whose writes are read back, unless it has `may_lose`, which selects the others
-#              `store` makes one for each store, with its $name and $path, and `lossy_store` only if it has may_lose
+#              `store` makes one for each store, with its $name and $path, and `lossy_store` only if it has may_lose;
+#              `other_store` leaves out the store under fault
 #   name       by which another promise can be `like` this one, if the id depends on the experiment
 #
 # $component is the component under fault, $event what happens to it, and $suffix the rest of the experiment's name,
 # which is empty for the default kills. $origin is the event, or the fault's end if we undo it. A user's own experiment
-# has only the tag own-file.
+# has only the tag own-file, and several-faults if it may interrupt service more than once.
 
 promises:
   # No acknowledged write is lost, and only one leader accepts writes
@@ -304,7 +306,7 @@ promises:
     unit: rules
     reason: >-
       Clients may be served although archiving has stopped, or nothing would take over the next time. A rule that
-      already failed before the fault is only a warning.
+      already failed before the fault does not count here.
     source: docs/measuring.md, before and after
 
   # The bounds of the description
@@ -313,7 +315,7 @@ promises:
     sentence: Writes succeed again within {bound} after $event
     case_name: Writes succeed again in time after $event
     component: $component
-    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers, may-stop-service]}
+    applies_to: {except: [storm, several-faults, restarted, every-pod-replaced, many-switchovers, may-stop-service]}
     needs: {store: true}
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
@@ -383,6 +385,48 @@ promises:
     applies_to: {tags: [many-switchovers]}
     needs: {}
 
+  # With several faults in a user's own experiment, and in a storm, each outage is judged by itself.
+  - id: $component-writes-within$suffix-each
+    name: writes-in-own-file
+    like: writes-never-stop-for-long
+    sentence: Writes never stop for more than {bound}
+    case_name: Writes never stop for long
+    applies_to: {tags: [several-faults], except: [storm]}
+
+  - id: $component-logins-within$suffix-each
+    like: writes-in-own-file
+    sentence: Logins never stop for more than {bound}
+    case_name: Logins never stop for long
+    needs: {logins: true}
+    arguments: {paths: [login]}
+
+  - id: $component-applications-within$suffix-each
+    like: writes-in-own-file
+    sentence: Our stock clients never stop writing for more than {bound}
+    case_name: Our stock clients never stop writing for long
+    needs: {applications: true}
+    checker: each_stock_outage
+    arguments: {stores: under-fault}
+
+  - id: $name-writes-within$suffix-each
+    name: other-writes-in-own-file
+    like: writes-in-own-file
+    sentence: Writes to $name never stop for more than {bound}
+    case_name: Writes to $name never stop for long
+    component: $name
+    applies_to: {tags: [own-file], except: [storm]}
+    needs: {}
+    for_each: other_store
+    arguments: {paths: [$path/persistent]}
+    reason: $name.back_within
+    bound_key: $name.back_within
+
+  - id: $name-writes-within$suffix-each
+    name: writes-in-a-storm
+    like: other-writes-in-own-file
+    applies_to: {tags: [storm]}
+    for_each: store
+
   - id: $component-redundant-within$suffix
     name: redundant-again
     sentence: Every server is back in service within {bound} after $origin
@@ -395,6 +439,15 @@ promises:
     unit: ms
     reason: $component.redundant_within. If the fault is held, the time counts from its end.
     bound_key: $component.redundant_within
+
+  - id: $component-redundant-within$suffix
+    name: redundant-after-own-file
+    like: redundant-again
+    sentence: Every server is back in service within {bound} after the last fault has ended
+    case_name: Every server is back in service in time after the last fault
+    applies_to: {tags: [own-file], except: [storm]}
+    needs: {described: true}
+    arguments: {since: heal}
 
   - id: $component-loss-is-bounded$suffix
     name: loss-is-bounded

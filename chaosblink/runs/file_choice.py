@@ -41,7 +41,8 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
             why = f"{said} cannot be run with --platform: {refusals.why_not_shared(experiment.find(said))}"
             raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
         own = experiment.find(said, options.variables, options.var_files, description)
-        return replace(own, set_number=1, called=own.file.name)
+        back_within = description.settings(own.component, own.name).back_within
+        return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
 
     if options.experiments:
         found = experiment.named(options, find)

@@ -19,7 +19,7 @@ from chaosblink.judgement.checkers import checker, of_kind
 from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
-from chaosblink.runs import experiment, storm_plan
+from chaosblink.runs import experiment, experiment_parts, storm_plan
 from chaosblink.runs.experiment import DEFAULT, Experiment
 
 STORM = "storm"
@@ -36,6 +36,8 @@ ENDPOINT_SENTENCES = {
 }
 """Narrower sentences for promises that one endpoint can show only in part."""
 READING = ("GET", "HEAD", "OPTIONS")
+IN_A_ROW = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
+"""The faults and tags with which a single step interrupts service several times."""
 ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 
@@ -85,6 +87,18 @@ def promised(chosen: Iterable[Experiment], description: Description, copies: Map
     return list(found.values())
 
 
+def _own_labels(chosen: Experiment) -> kinds.Labels:
+    """Return the labels of a user's own experiment. Most of its own tags are ignored."""
+    tags = (chosen.component, "own-file")
+    if chosen.storm_s:
+        return kinds.Labels((*tags, STORM))
+    actions = [step["provider"] for step in chosen.content.get("method", ()) if step.get("type") == "action"]
+    ours = [each for each in actions if each.get("module") == "chaosblink.actions"]
+    faults = sum(each["func"] != "revert" if each in ours else experiment_parts.may_inject(each) for each in actions)
+    several = faults > 1 or IN_A_ROW & {*chosen.faults, *chosen.tags}
+    return kinds.Labels((*tags, "several-faults") if several else tags)
+
+
 class _Case:
     """One experiment on a described platform. It selects the promises that apply and fills in words and bounds."""
 
@@ -96,12 +110,7 @@ class _Case:
         )
         if chosen.component == SERVERS:
             self._hit = description.components or self._hit
-        own_tags = ("own-file", STORM) if chosen.storm_s else ("own-file",)
-        self._labels = (
-            kinds.Labels((chosen.component, *own_tags))
-            if chosen.file.suffix
-            else kinds.Labels(chosen.tags, chosen.method)
-        )
+        self._labels = _own_labels(chosen) if chosen.file.suffix else kinds.Labels(chosen.tags, chosen.method)
         self._stores = {name: store for name in description.components if (store := stores.kind(name))}
         self._safe_stores = [
             name for name, store in self._stores.items() if not (store.may_lose or self._may_lose(name))
@@ -116,6 +125,7 @@ class _Case:
         } - self._description.without_libraries
         facts = {
             "store": self._store if store else "",
+            "described": self._chosen.component in self._description.components,
             "other_stores": any(name != self._store for name in self._stores),
             "safe_stores": bool(self._safe_stores),
             "may_lose": bool(store and self._may_lose(self._store)),
@@ -131,7 +141,7 @@ class _Case:
 
     def promises(self, entry: dict[str, Any]) -> Iterator[Promise]:
         """Yield the promise of an entry, or one for each path of the user's application."""
-        if entry.get("for_each") in ("store", "lossy_store"):
+        if entry.get("for_each") in ("store", "lossy_store", "other_store"):
             yield from map(self._with_scope, self._of_each_store(entry))
             return
         if not entry.get("for_each"):
@@ -167,7 +177,7 @@ class _Case:
     def _of_each_store(self, entry: dict[str, Any]) -> Iterator[Promise]:
         for name, store in self._stores.items():
             settings = self._description.settings(name, self.name)
-            if entry["for_each"] == "store" or settings.may_lose:
+            if {"store": True, "lossy_store": settings.may_lose, "other_store": name != self._store}[entry["for_each"]]:
                 words = self._words(name=name, path=f"{name}-1" if store.server.has_sets else name)
                 yield self._filled(entry, words, {key: getattr(settings, key) for key in BOUNDS})
 

@@ -47,7 +47,17 @@ from chaosblink.maintenance import _sight, definition
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
 from chaosblink.report._console import RoundLine
-from chaosblink.runs import _readiness, _round_end, evidence, false_start, ledger, scratch, storm_plan, wholeness
+from chaosblink.runs import (
+    _readiness,
+    _round_end,
+    evidence,
+    false_start,
+    ledger,
+    rejoining,
+    scratch,
+    storm_plan,
+    wholeness,
+)
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
@@ -179,7 +189,8 @@ class RoundUnderWay:
             with suppress(Timeout):  # `_prepare` reports writers that never succeed
                 until(lambda: all(writers.succeeded(each.path) for each in self._paths), 3, "the writers work", 0.1)
             before = _readiness.before_fault(self._target, stores.written_to(self.told), self._folder, self._progress)
-            with self._toolkit(weakened) as toolkit:
+            rejoin = rejoining.timed(self._target, self._experiment, self._folder / "timeline.jsonl", self._mark)
+            with rejoin, self._toolkit(weakened) as toolkit:
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
             self._look()

@@ -99,6 +99,26 @@ def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and
         assert checkers & {"outage", "each_outage", "after_heal", "storm_logins"}, each.name
 
 
+@pytest.mark.parametrize(("kills", "checker"), [(1, "outage"), (2, "each_outage")])
+def test_the_files_limits_apply_to_a_users_own_experiment_and_to_a_storm(tmp_path, kills, checker):
+    kill = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: postgresql/primary}}"
+    own = tmp_path / "mine.yaml"
+    own.write_text(
+        "title: Mine\ndescription: Mine\nmethod:" + f"\n- {{type: action, name: a, provider: {kill}}}" * kills
+    )
+    assert [each.checker for each in promised(tmp_path, SHOP, str(own)).values() if "-writes-" in each.id] == [checker]
+    vault = "\nvault: {namespace: shop, selector: v, service: 'v:8200', secret: token, back_within: 9s}"
+
+    def limits(experiment, more=""):
+        found = promised(tmp_path, SHOP + IDENTITY + vault + more, str(experiment)).values()
+        return {each.id.partition("-within")[0]: each.bound for each in found if "-within" in each.id}
+
+    outages = {f"postgresql-{what}": 7000 for what in ("writes", "logins", "applications")} | {"vault-writes": 9000}
+    assert limits(own) == outages | {"postgresql-redundant": 120_000}
+    assert {*limits(own, "\nexperiments: {mine: {back_within: 1m, redundant_within: 1m}}").values()} == {60_000}
+    assert limits("storm") == {"postgresql-writes": 7000, "vault-writes": 9000}
+
+
 def test_a_path_of_the_users_own_has_its_own_bound(tmp_path):
     text = f"{SHOP}\npaths: {{cart: {{url: 'http://web/', back_within: 1m}}}}\nlocustfile: load.py"
     own = {each.component: (each.bound, *each.arguments.get("paths", ())) for each in promised(tmp_path, text).values()}

@@ -1,0 +1,56 @@
+"""Times the return to full redundancy in a user's own experiment, whose steps need not wait for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from chaosblink import components, methods
+from chaosblink.history import Tail
+from chaosblink.platforms import Target
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.runs.experiment import Experiment
+from chaosblink.waiting import Timeout, repeated, until
+
+EVERY_S = 0.5
+"""Seconds between two questions to the servers."""
+
+
+@contextmanager
+def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable[..., None]) -> Iterator[None]:
+    """Note when the component is redundant after each fault of the block. Then wait for that, or for the limit."""
+    kind = experiment.component
+    is_own = experiment.file.suffix and not experiment.storm_s
+    if not (isinstance(target, FileTarget) and is_own and kind in target.parts and experiment.sees_recovery):
+        yield
+        return
+    within = methods.Description(target.parts.content).settings(kind, experiment.name).redundant_within
+    rejoin = _Rejoin(components.of(target, kind), Tail(timeline), mark)
+    with repeated(rejoin.look, EVERY_S, Exception, ends_within=within):  # client libraries raise their own types
+        yield
+
+    def is_over() -> bool:
+        rejoin.look()
+        return not rejoin.is_due
+
+    with suppress(Timeout):
+        until(is_over, within + methods.LATE_S, f"{kind} is redundant", every=EVERY_S)
+
+
+class _Rejoin:
+    """Asks the servers from the end of a fault until they are redundant."""
+
+    def __init__(self, servers: components.Component, timeline: Tail, mark: Callable[..., None]) -> None:
+        self._servers, self._timeline, self._mark = servers, timeline, mark
+        self.is_due = False
+
+    def look(self) -> None:
+        """Note the servers' answer in the timeline, if one is due."""
+        for event in self._timeline.new_lines():
+            if event["kind"] == "fault" and event["data"].get("event") in ("bitten", "reverted"):
+                self.is_due = event["data"]["event"] == "reverted"
+        if self.is_due:
+            answer = self._servers.redundant()
+            self._mark("redundant", component=self._servers.name, redundant=answer.ok, why=answer.why)
+            self.is_due = not answer.ok
