@@ -30,6 +30,7 @@ from chaosblink.report.figures import ExperimentFigures
 from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.single_points import SinglePoints, single_points
 from chaosblink.report.verdict_view import (
+    FAIL,
     NOT_RUN,
     NOT_TIMED,
     ORDER,
@@ -136,7 +137,9 @@ def _summary(judged: JudgedRun, outcome: Outcome) -> Summary:
         exit_code=outcome.code,
         notes=outcome.notes,
         skipped_tests=_skipped_tests(verdicts),
-        scope=scope.of(run, [one.recorded for one in every]),
+        scope=scope.of(
+            run, [one.recorded for one in every], [row["promise"] for row in verdicts if word_of(row) == FAIL]
+        ),
         single_points=single_points(judged.promised, experiments),
     )
 

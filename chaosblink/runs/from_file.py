@@ -9,11 +9,13 @@ from __future__ import annotations
 import platform
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 
 import click
 
-from chaosblink import components
+from chaosblink import components, plugins
+from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.components import passwords
 from chaosblink.components.conformance import apply_rules
 from chaosblink.components.other_servers import SERVERS
@@ -31,6 +33,7 @@ from chaosblink.platforms.hosts.target import HostsTarget, state_of
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
+from chaosblink.report.outcome import BROKEN
 from chaosblink.runs import (
     agreement,
     experiment_parts,
@@ -39,6 +42,7 @@ from chaosblink.runs import (
     locustfiles,
     preflight,
     resolver,
+    rule_verdicts,
     run_folder,
     scratch,
 )
@@ -244,13 +248,21 @@ def _subject(parts: Parts) -> str:
 def _tried_and_run(
     target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
 ) -> int:
-    """Try every account, then run the rounds and judge them."""
+    """Try every account and apply the rules, then run the rounds and judge them.
+
+    The rules do not decide a maintenance, which may be their repair.
+    """
+    needs_rules = rule_verdicts.are_wanted() and not isinstance(chosen[0], Maintenance)
     parts, resolved = target.parts, resolver.for_servers(chosen, target)
     chosen, place = resolved.experiments, next(iter(parts.values())).place
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
     with scratch.renewed(target):
         with target.hold():
             checked = preflight.tried(target, progress, _length_s(resolved.possible, parts, options.rounds))
+            rules = rule_verdicts.read(target, progress) if needs_rules else []
+        if options.find_load and rule_verdicts.failing(rules):  # no load could pass
+            click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing([each])))
+            return BROKEN
         target.promised = resolver.on(target, chosen, options).promises  # a second run of --confirm keeps them
         target.checked = {
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
@@ -259,4 +271,8 @@ def _tried_and_run(
             "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],
         }
-        return on(target, chosen, options, progress, earlier)
+        store_rules = partial(rule_verdicts.store, rules, f"chaosblink conformance {target.options}")
+        code = on(target, chosen, options, progress, earlier, afterwards=store_rules)
+        if plugins.load("paths", LOGIN_PATH).component in parts:
+            scratch.end_last_sessions(target, progress)
+        return code

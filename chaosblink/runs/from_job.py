@@ -16,10 +16,10 @@ from chaosblink.platforms.hosts.target import state_of
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
-from chaosblink.platforms.kubernetes.names import GRANTED
+from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import jobs, locustfiles, resolver, run_folder
+from chaosblink.runs import jobs, locustfiles, resolver, rule_verdicts, run_folder
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.file_choice import usable
 from chaosblink.runs.jobs import Progress
@@ -45,11 +45,12 @@ def run(
     earlier: Earlier,
     amend: Callable[[list[Path]], None] = lambda _: None,
     repeat_with: str = "",
+    with_rules: bool = True,
 ) -> int:
     """Run the experiments in a Job, fetch the run's folder, and return the exit code.
 
     `amend` gets the folders before they are compared with earlier runs. `repeat_with` replaces the options for
-    cluster and file in the report's commands.
+    cluster and file in the report's commands. A caller that applies the rules itself turns off `with_rules`.
     """
     files = {each.file.name: text_files.read_text(each.file).encode() for each in chosen if each.file.suffix}
     files |= locustfiles.named_in(file, parts)
@@ -65,6 +66,7 @@ def run(
         there = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
         options = replace(options, experiments=there)
     files[GRANTED] = " ".join(granted).encode()
+    files |= {} if with_rules and rule_verdicts.are_wanted() else {WITHOUT_RULES: b""}
     arguments = [f"--name={file.stem}", *options.arguments(), *(["--verbose"] if is_verbose() else [])]
     job = DescribedJob(api, usable(parts, progress), arguments, repeat_with or selected, folder, files=files)
     return brought_back(*jobs.follow(api, job, folder, progress, amend), earlier)

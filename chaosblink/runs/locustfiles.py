@@ -15,12 +15,12 @@ from chaosblink import text_files
 from chaosblink.clients import locust
 from chaosblink.companions.companion import Companion
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.platforms.kubernetes.names import GRANTED
+from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs.streams import LOCUSTFILE
 from chaosblink.text_files import FileError
 
-TAKEN = ("platform", GRANTED, LOCUSTFILE)
+TAKEN = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
 """The names of the run's own files in its pod."""
 ENDS_WITHIN_S = 90.0
 REMEDIES = {

@@ -26,6 +26,8 @@ MOUNTED = Path("/etc/chaosblink")
 """Folder in the suite's pods with secrets/, ca/, agent/ (TLS of runs) and values/."""
 KEPT = Path("/var/lib/chaosblink")
 """Persistent volume in the suite's pods, with state/ and runs/."""
+WITHOUT_RULES = "without-rules"
+"""An empty file in values/ that tells a run to give no verdicts on the conformance rules."""
 GRANTED = "granted"
 """The file beside the platform file in a run's pod that lists the values of `allow --also`."""
 

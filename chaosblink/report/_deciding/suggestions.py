@@ -17,7 +17,7 @@ from chaosblink.judgement.promises import Promise
 from chaosblink.report import known
 from chaosblink.report._deciding.known_failures import may_be_known
 from chaosblink.report._deciding.outcome_facts import Facts
-from chaosblink.report.verdict_view import FAIL, Row, class_of, word_of
+from chaosblink.report.verdict_view import FAIL, Row, _is_conformance, class_of, word_of
 
 _LONGEST_S = 999
 """The longest time that a platform file takes."""
@@ -53,7 +53,7 @@ def _has_limit(row: Row, checked_by: str | None) -> bool:
 
 
 def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
-    """Offer `may_lose` for lost writes where a platform file can take it, and `--known` for other failures."""
+    """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
     lines = entries(facts, failing)
     left = [key(row).lstrip("/") for row in failing if key(row) not in lines] + [each.id for each in facts.failures]
     seconds: dict[Place, int] = {}
@@ -69,6 +69,14 @@ def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
     found = []
     if seconds:
         found.append(Suggestion("To accept such a loss instead, merge this into your platform file:", _yaml(seconds)))
+    if any(each.source == "the platform file" for each in facts.promises.values()):
+        rules = [row for row in failing if _is_conformance(row) and key(row) in lines]
+        lines = {name: line for name, line in lines.items() if name not in map(key, rules)}
+        off = ["rules_off:", *(f"  {row['promise']}: YOUR REASON" for row in rules)] if rules else []
+        if off and found:
+            found[0].lines.extend(off)
+        elif off:
+            found.append(Suggestion("To accept a broken rule, merge this into your platform file:", off))
     if lines:
         found.append(Suggestion(_FOR_KNOWN, [*lines.values()]))
     if found and left:

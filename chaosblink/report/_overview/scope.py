@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from chaosblink.history import OWN_LOAD, OWN_PATH
@@ -32,14 +32,14 @@ class Scope:
     """How many rules were applied, and why the others were not."""
 
 
-def of(run: Run, rounds: Sequence[Round]) -> Scope:
-    """Return the scope of a run with these rounds, which are in the order in which they ran."""
+def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
+    """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
     every = [found for each in rounds if (found := _readiness.of(each))]
     vanished = [line for each in rounds for line in _vanished(each)]
     limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
     if any(each.deletes_data for each in every):
         limits.append("With --deletes-data, only our own writes were looked for.")
-    return Scope(vanished, _warnings(every), limits, list(_about_rules(every)))
+    return Scope(vanished, _warnings(every, failed), limits, list(_about_rules(every)))
 
 
 def _vanished(recorded: Round) -> Iterator[str]:
@@ -106,9 +106,9 @@ def _total(reading: Reading, kind: str) -> Size | None:
     return Size(sum(size.bytes for size in known), keys)
 
 
-def _warnings(every: Sequence[Readiness]) -> list[str]:
-    """Word each rule that failed, unless a fault of this run is known to have broken it."""
-    broken = {rule.rule for each in every for rule in each.broken()}
+def _warnings(every: Sequence[Readiness], failed: Collection[str]) -> list[str]:
+    """Word each rule that failed, unless it has a verdict, or a fault of this run is known to have broken it."""
+    broken = {*failed, *(rule.rule for each in every for rule in each.broken())}
     found: dict[str, str] = {}
     for each in every:
         later = {rule.rule: rule for rule in each.after.rules if rule.status == FAIL}

@@ -171,7 +171,7 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
 
 def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, monkeypatch):
     runs = []
-    monkeypatch.setattr(from_file, "on", lambda target, chosen, *_: runs.append((chosen, target)) or 0)
+    monkeypatch.setattr(from_file, "on", lambda target, chosen, *_, **__: runs.append((chosen, target)) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
     check(0, "run --rounds 1", postgresql=orders)

@@ -80,7 +80,7 @@ def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve):
 def test_a_run_keeps_the_warnings_of_its_check(check, serve, shop, monkeypatch):
     _, entries = serve("maxmemory 100mb\nmaxmemory-policy allkeys-lru")
     runs, warning = [], "redis: maxmemory-policy is allkeys-lru"
-    monkeypatch.setattr(from_file, "on", lambda target, *_: runs.append(target) or 0)
+    monkeypatch.setattr(from_file, "on", lambda target, *_, **__: runs.append(target) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert f"warning: {warning}" in check(0, "run", **entries)
     assert runs[0].checked["warnings"][0].startswith(warning)

@@ -48,6 +48,7 @@ def check(shop, monkeypatch, tmp_path):
     monkeypatch.setattr(names, "in_pod", lambda: True)
     monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
     monkeypatch.setattr(tried, "STEADY_WITHIN_S", 0.01)
+    monkeypatch.setattr("chaosblink.runs.rule_verdicts.SETTLES_WITHIN_S", 0.01)
     status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}
     shop.api.objects["/api/v1/namespaces/chaosblink/pods"] = {
         "items": [{"spec": {"nodeName": "worker"}, "status": status}]

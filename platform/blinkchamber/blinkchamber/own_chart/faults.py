@@ -85,7 +85,16 @@ def run(
         if attempt:
             progress("trying again, because new servers may need a moment")
         code = from_job.run(
-            kind.name, file, parts, resolved.experiments, options, progress, earlier, brought, repeat_with
+            kind.name,
+            file,
+            parts,
+            resolved.experiments,
+            options,
+            progress,
+            earlier,
+            brought,
+            repeat_with,
+            with_rules=False,
         )
         if folders or code != BAD_INPUT:
             break

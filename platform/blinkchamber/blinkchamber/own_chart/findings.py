@@ -11,18 +11,15 @@ from pathlib import Path
 from blinkchamber.runs import _suite_results
 from chaosblink import text_files
 from chaosblink.cli import _conformance
-from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.recorded_run import RUN
-from chaosblink.judgement.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
 from chaosblink.platforms._charts import identity
 from chaosblink.report._readiness import Readiness
 from chaosblink.report.publish import publish
+from chaosblink.runs.rule_verdicts import verdict
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN_S = 45.0
 """Seconds in which new servers may still find each other, although their pods are ready."""
-_WORDS: dict[str, Word] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
 
 
 def conformance(name: str, file: Path) -> Readiness:
@@ -54,7 +51,7 @@ class Findings:
         ran = set(images)
         for folder in (one for one in folders if (one / RUN).exists()):
             if folder == folders[0] and self.readiness.results:
-                _suite_results.store(folder, [self._verdict(one) for one in self.readiness.results])
+                _suite_results.store(folder, [verdict(one, self.command) for one in self.readiness.results])
             elif folder == folders[0]:
                 _suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
             identity.record(folder, self.chart, ran)
@@ -62,22 +59,3 @@ class Findings:
             facts["warnings"] = [*facts.get("warnings", []), *self.warnings]
             text_files.write_text(folder / RUN, json.dumps(facts, indent=1) + "\n")
             publish(folder)
-
-    def _verdict(self, result: RuleResult) -> Verdict:
-        said = {PASS: "", OFF: f"turned off: {result.why}"}
-        why = said.get(result.status, result.line().removeprefix(f"{result.component}: "))
-        return Verdict(
-            experiment="conformance",
-            promise=result.rule,
-            sentence=result.title,
-            component=result.component,
-            bound=None,
-            configured_bound=None,
-            unit="",
-            measured={"rounds": [], "median": None, "max": None, "n": 0},
-            verdict=_WORDS.get(result.status, "not run"),
-            why=why,
-            evidence=[CONFORMANCE],
-            reproduce=self.command,
-            facts=[Fact(What.NOTE, detail=why).stored()] if why else [],
-        )

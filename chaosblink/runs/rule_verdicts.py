@@ -1,0 +1,79 @@
+"""Makes a verdict of each conformance rule, so that a broken rule fails a run like a broken promise."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import asdict
+from pathlib import Path
+
+from chaosblink import text_files
+from chaosblink.components.conformance import RULES_OFF, apply_rules
+from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
+from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
+from chaosblink.platforms import Target
+from chaosblink.platforms.kubernetes.names import MOUNTED, WITHOUT_RULES, in_pod
+from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.waiting import Timeout, until
+
+SETTLES_WITHIN_S = 15.0
+"""Seconds in which a rule may begin to hold. After a restart, a failover manager needs one of its cycles."""
+_WORDS: dict[str, Word] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
+
+
+def are_wanted() -> bool:
+    """Return False if a test with its own assertions has started this run, or its Job was told to leave them out."""
+    return not (PYTEST in os.environ or (in_pod() and (MOUNTED / "values" / WITHOUT_RULES).exists()))
+
+
+def read(target: Target, progress: Callable[[str], None]) -> list[RuleResult]:
+    """Apply the rules until none fails the run or the time is up, and return the last results."""
+    found = apply_rules(target)
+
+    def hold() -> bool:
+        found[:] = apply_rules(target)
+        return not failing(found)
+
+    if awaited := failing(found):
+        progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {names(awaited)}")
+        with suppress(Timeout):
+            until(hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
+    if left := failing(found):
+        progress(f"the run will fail because of {names(left)}; to accept a rule, give a reason in `{RULES_OFF}`")
+    return found
+
+
+def failing(results: Iterable[RuleResult]) -> list[str]:
+    """Return the names of the rules that are broken, or that a server did not answer."""
+    return [each.rule for each in results if each.status in (FAIL, UNKNOWN)]
+
+
+def store(results: list[RuleResult], command: str, run: Path) -> None:
+    """Write the rules' verdicts into a run's folder, unless no rule applies. `command` applies them again."""
+    if stored := [asdict(verdict(each, command)) for each in results]:
+        text_files.write_text(run / CONFORMANCE, json.dumps(stored, indent=1, ensure_ascii=False) + "\n")
+
+
+def verdict(result: RuleResult, command: str) -> Verdict:
+    """Return the verdict on a rule. One that is turned off, or that our account may not check, is not run."""
+    said = {PASS: "", OFF: f"turned off: {result.why}"}
+    why = said.get(result.status, result.line().removeprefix(f"{result.component}: "))
+    return Verdict(
+        experiment="conformance",
+        promise=result.rule,
+        sentence=result.title,
+        component=result.component,
+        bound=None,
+        configured_bound=None,
+        unit="",
+        measured={"rounds": [], "median": None, "max": None, "n": 0},
+        verdict=_WORDS.get(result.status, "not run"),
+        why=why,
+        evidence=[CONFORMANCE],
+        reproduce=command,
+        facts=[Fact(What.NOTE, detail=why).stored()] if why else [],
+    )
