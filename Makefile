@@ -31,7 +31,7 @@ chaos: packages $(TOX) ## Platform up, leaders killed under login load, conforma
 chaos-container: ## The same in a privileged Debian container, for other systems with Docker or Podman
 	scripts/chaos-in-container.sh
 
-nightly: packages $(TOX) ## A whole night, with one page: is the platform fit for release? PARTS=suite tests BlinkChaos itself
+nightly: packages $(TOX) ## A whole night, with one page: ZITADEL=release tests a release, and PARTS=suite BlinkChaos itself
 	$(TOX) run -q -e chaos --notest
 	.ci/nightly.sh run $(PARTS) $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
 

@@ -52,6 +52,7 @@ combine() {
   [[ $report != openbao ]] || signed=reports/signed
   if [[ -d $signed ]]; then
     options+=(--baseline "$signed")
+    [[ $report =~ ^(gate|vault|openbao)$ ]] || options+=(--few-rounds) # only a gate must rule out a slowdown
   else
     echo "::warning::$signed does not exist, so this run is not compared with a signed one"
   fi

@@ -60,12 +60,13 @@ def figures(night: Night, part: str) -> Snapshot:
 
 
 def _is_accepted(night: Night, part: str) -> bool:
-    """Return the signer's decision or, without one, whether the part passed."""
+    """Return whether the part passed and was not rejected, or an allowed signer has accepted it."""
     report, result = night.folder / part / REPORT, nights.read(night.folder / part / RESULT, _Word)
     passed = result == _Word(PASSED)
     if signed := next(filter(signature.is_signed, (night.folder, report)), None):
         has_figures = isinstance(PARTS.get(part), Experiments) and report.exists()
-        return (passed or has_figures) and signature.verified(signed).decision.accepted
+        accepted = signature.verified(signed).decision.accepted
+        return accepted and (passed or (has_figures and not signature.distrust(signed)))
     return passed
 
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from blinkchamber.promised import on_stand_in
 from chaosblink import text_files
-from chaosblink.judgement.recorded_run import RUN
+from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.report.publish import write_page
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import SYMBOLS, counted
@@ -22,6 +23,8 @@ _SHOWN = 12
 """The most lines of a part's list that are shown at once."""
 _TREND = 5
 """The most earlier nights whose figures are shown."""
+_ON_STAND_IN = "platform-on-stand-in"
+"""The group of a whole night whose gate did not run on ZITADEL, so that `verify --expect platform` refuses it."""
 _COLUMNS = ("Time without writes", "Time without logins", "Data lost")
 
 
@@ -94,18 +97,29 @@ def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
     words = {name: result.word for name, result in own.items()}
     is_short = night.size.is_short and any(isinstance(PARTS[name], Experiments) for name in own)
     yes = "Yes, as far as this machine can tell" if any(each.not_run for each in own.values()) else "Yes"
+    stand_ins = [name for name in own if question == PLATFORM and _ran_on_stand_in(night, name, own[name])]
+    if stand_ins:
+        yes += f", but only the stand-in for ZITADEL was tested in {', '.join(stand_ins)}"
     known = sum(len(each.known) for each in own.values())
     answers = {
         Reply.NOT_ASKED: "Not asked.",
         Reply.NO: f"No: {', '.join(name for name in own if words[name] == FAILED)} failed.",
         Reply.PARTS_MISSING: f"Not known without {', '.join(name for name in needed if words.get(name) != PASSED)}.",
         Reply.SHORT_NIGHT: "Not known: nothing failed, but this was a short night.",
+        Reply.STAND_IN: "Not known: nothing failed, but a stand-in replaced ZITADEL. Run it with ZITADEL=release.",
         Reply.YES: f"{yes}, with {counted(known, 'known failure')}." if known else f"{yes}.",
     }
     is_whole = not is_short and all(name in own and rules.is_whole(own[name].unmet) for name in needed)
-    answer = answers[rules.reply(words, needed, is_short=is_short)]
+    answer = answers[rules.reply(words, needed, is_short=is_short, on_stand_in="gate" in stand_ins)]
+    group = _ON_STAND_IN if "gate" in stand_ins else question
     tested = _tested(night, own) if question == PLATFORM else []
-    return Answer(QUESTIONS[question], answer, own, question if is_whole else "", tested)
+    return Answer(QUESTIONS[question], answer, own, group if is_whole else "", tested)
+
+
+def _ran_on_stand_in(night: Night, name: str, result: Result) -> bool:
+    """Return whether a part's runs had the stand-in for ZITADEL. A stored night may have only its result left."""
+    facts = [read_object(file, {}) for file in (night.folder / name).glob(f"step-*/*/{RUN}")]
+    return any(map(on_stand_in, [*facts, {"stand_ins": result.recorded and result.recorded.stand_ins}]))
 
 
 def _tested(night: Night, parts: Iterable[str]) -> list[str]:

@@ -208,13 +208,19 @@ def _options(night: Night, part: Experiments) -> list[str]:
     """Return the options of `chaosblink combine`."""
     expected = [each.name for each in part.chosen(night.size)] + [SUITES] * part.has_conformance(night.size)
     signed = baselines.fixed(part.name)
+    baseline = [f"--baseline={signed}", *([] if _is_timed(night, part) else ["--few-rounds"])]
     return [
         f"--into={night.folder / part.name / REPORT}",
         f"--known={night.plan.known}",
         f"--history={night.folder.with_name(f'trend-{part.name}.jsonl')}",
         *(f"--expect={name}" for name in expected),
-        *([f"--baseline={signed}"] if signed.exists() and not night.size.only else []),
+        *(baseline if signed.exists() and not night.size.only else []),
     ]
+
+
+def _is_timed(night: Night, part: Experiments) -> bool:
+    """Return whether a part must rule out a slowdown. All others have few rounds on purpose."""
+    return part.is_gate and not night.size.is_short
 
 
 def _search(night: Night, part: Part) -> highest_load.Search | None:
@@ -243,8 +249,7 @@ def _compare(night: Night, part: Part, result: Result) -> None:
 def _compare_figures(night: Night, last: Night, part: Experiments, result: Result) -> None:
     old, new = (baselines.figures(each, part.name) for each in (last, night))
     known = decide(night.folder / part.name / REPORT).let_pass
-    timed = part.is_gate and not night.size.is_short
-    compared = _gate.compared(old, new, known, timed=timed, partial=bool(night.size.only))
+    compared = _gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
     if worse := [each.key for each in compared.of(comparison.WORSE)]:
         rule, why = Rule.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."

@@ -89,16 +89,18 @@ class Reply(Enum):
     NO = auto()
     PARTS_MISSING = auto()
     SHORT_NIGHT = auto()
+    STAND_IN = auto()
     YES = auto()
 
 
-def reply(words: Mapping[str, str], needed: Collection[str], *, is_short: bool) -> Reply:
+def reply(words: Mapping[str, str], needed: Collection[str], *, is_short: bool, on_stand_in: bool = False) -> Reply:
     """Answer a question from the results of its parts. The first rule that applies decides."""
     table = {
         Reply.NOT_ASKED: not words,
         Reply.NO: FAILED in words.values(),
         Reply.PARTS_MISSING: any(words.get(name) != PASSED for name in needed),
         Reply.SHORT_NIGHT: is_short,
+        Reply.STAND_IN: on_stand_in,
         Reply.YES: True,
     }
     return next(answer for answer, applies in table.items() if applies)

@@ -16,7 +16,7 @@ from chaosblink.environment import MAILBOX
 from chaosblink.platforms import open_target
 
 _OF_RUN = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
-_OF_RUN |= {"--baseline", "--history", "--result", "--subject", "--deletes-data"}
+_OF_RUN |= {"--baseline", "--few-rounds", "--history", "--result", "--subject", "--deletes-data"}
 """The options of `run` that make sense for a single round."""
 
 
@@ -48,6 +48,8 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
     defaults = run.make_context("run", [definition.NAME], context.parent).params
+    if choices["baseline"]:
+        defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
     beside, code = command.Command(words, Path(folder)), None
     with beside.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
         try:

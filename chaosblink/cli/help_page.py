@@ -23,7 +23,7 @@ SUBJECTS = {
     "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context", "--subject"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known", "--deletes-data"),
-    "Earlier runs": ("--gate", "--baseline", "--history"),
+    "Earlier runs": ("--gate", "--baseline", "--few-rounds", "--history"),
     "For your tests": ("--result",),
 }
 """The options of `run`. Any other is under "Other options"."""

@@ -94,7 +94,7 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     """Run experiments on the platform and write the report.
 
     An EXPERIMENT is a name (`--list` shows all) or a file of your own: .yaml, .yml or .json. Without one, the default
-    experiments are run.
+    experiments are run. With --baseline, each gets enough rounds for the comparison, unless you give --rounds.
 
     With --confirm, the second run gets its own report. Lost data and two leaders fail without one, and so do late
     times with --strict or --baseline.
@@ -125,12 +125,14 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
         raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
-    earlier = Earlier.named(choices["baseline"], choices["history"])
+    earlier = Earlier.named(choices["baseline"], choices["history"], choices.get("few_rounds", False))
     if gate := choices.get("gate"):
         if other := [flag for name, flag in _NOT_WITH_A_GATE.items() if choices[name]]:
             raise PlatformError(f"--gate and {other[0]} do not go together: leave out one of them")
         chosen |= {"strict": True, "rounds": chosen["rounds"] or _GATE_ROUNDS}
         earlier = earlier._gated(gate)
+    elif not any(chosen[name] for name in ("rounds", "only_round", "storm", "find_load")):
+        chosen["rounds"] = earlier.rounds(chosen["experiments"])
     return Options(**chosen), earlier
 
 
@@ -188,7 +190,9 @@ def rollback(name: str, file: Path | None = None) -> None:
 )
 @earlier_options
 @verbose_option
-def report(run: Path, promises: Path | None, baseline: Path | None, history: Path | None) -> None:
+def report(
+    run: Path, promises: Path | None, baseline: Path | None, history: Path | None, few_rounds: bool = False
+) -> None:
     """Judge a run again from its folder alone, write its report and print the verdict.
 
     A run is judged by the promises stored with it; `--promises FILE` uses others instead.
@@ -203,7 +207,7 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
 
     check_folder(run)
     check_distinct(baseline, run)
-    earlier = Earlier.named(baseline, history)
+    earlier = Earlier.named(baseline, history, few_rounds)
     run = folder_for_report(run)
     ask(run, promises)
     page = publish(run, earlier)
@@ -245,6 +249,7 @@ def combine(
     history: Path | None,
     session: bool = False,
     listed: str | None = None,
+    few_rounds: bool = False,
 ) -> None:
     """Combine runs of different experiments into one run with one report, which can be signed.
 
@@ -264,7 +269,7 @@ def combine(
         return
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
-    earlier, shards = Earlier.named(baseline, history), combining.read_shards(folders)
+    earlier, shards = Earlier.named(baseline, history, few_rounds), combining.read_shards(folders)
     absent, entries = combining.missing(shards, expect), known.read(listed or "[]")
     run = _new_folder(into, folders, shards[0].run.target)
     try:

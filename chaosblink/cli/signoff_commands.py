@@ -9,7 +9,7 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from textwrap import shorten
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
@@ -20,6 +20,7 @@ from chaosblink.terminal import is_verbose
 
 if TYPE_CHECKING:
     from chaosblink.signoff.signature import Decision, Scope, Statement
+    from chaosblink.signoff.signers import Signers
 
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -28,22 +29,29 @@ _IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
 _TAG = re.compile(r"(:[^/@]*)?(@.*)?$")
 _LISTED, _LONGEST = 3, 400
 """Without `--verbose`: the most lines of a list, and the most characters of a line that sums something up."""
+_NO_SIGNERS = (
+    "CANNOT TELL who signed: name the allowed signers with --signers FILE or git's gpg.ssh.allowedSignersFile, "
+    "or use --any-signer"
+)
+_few_rounds_option = click.option(
+    "--few-rounds", is_flag=True, help="Accept a comparison that has too few rounds to show a slowdown."
+)
 
 
 def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add `--baseline` and `--history`."""
+    """Add `--baseline`, `--few-rounds` and `--history`."""
     baseline = click.option(
         "--baseline",
         type=FOLDER,
         metavar="RUN",
-        help="Compare with this run: exit code 1 for a regression, 2 if they cannot be compared.",
+        help="Compare with this run: exit code 1 if a figure is worse, 2 if we cannot tell.",
     )
     history = click.option(
         "--history",
         type=click.Path(dir_okay=False, path_type=Path),
         help="Also show the runs of this file in the trend, and add this run to it.",
     )
-    return baseline(history(command))
+    return baseline(_few_rounds_option(history(command)))
 
 
 @click.command()
@@ -51,30 +59,40 @@ def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.argument("new", type=FOLDER)
 @click.option("--all", "everything", is_flag=True, help="List every difference in versions and configuration.")
 @click.option("--partial", is_flag=True, help="Accept that the new run has only some of the old run's experiments.")
+@_few_rounds_option
 @clear_errors
-def compare(old: Path, new: Path, everything: bool, partial: bool = False) -> None:
-    """Say which figures really changed between two runs, and which versions and settings differ.
+def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_rounds: bool = False) -> None:
+    """Say whether the new run is worse than the old one, and which figures, versions and settings differ.
 
-    Exit code 1 for a regression, 2 when the runs cannot be compared, otherwise 0. Neither folder is changed.
+    Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
     from chaosblink.report import highest_load
-    from chaosblink.report.comparison_view import lines
-    from chaosblink.report.earlier import check_comparable, check_distinct, snapshot_of
+    from chaosblink.report.comparison_view import doubt, lines
+    from chaosblink.report.earlier import check_distinct, snapshot_of
     from chaosblink.signoff import comparison
 
     if highest_load.is_in(old) or highest_load.is_in(new):
-        said, worse = highest_load.compared(highest_load.read(old), highest_load.read(new))
+        before, now = highest_load.read(old), highest_load.read(new)
+        said, is_worse = highest_load.compared(before, now)
         _print(*said)
-        sys.exit(int(worse))
+        lighter = f"the new search survived only {now.highest:g} of {before.highest:g} requests a second; repeat it"
+        is_lighter = now.highest < comparison.LIGHTER * before.highest
+        _end_comparison(["the highest load"] if is_worse else [], lighter if is_lighter else "")
     check_distinct(old, new)
     compared = comparison.compare(snapshot_of(old), snapshot_of(new), partial)
     if not compared.refused or everything:
         _print(*lines(compared, everything))
-    if compared.of(comparison.WORSE, comparison.BROKEN):
-        sys.exit(1)
-    check_comparable(compared)
-    if compared.left_out and not partial:
-        raise PlatformError(f"the new run lacks {', '.join(compared.left_out)}: run those too, or use --partial")
+    worse = [change.key for change in compared.of(comparison.WORSE, comparison.BROKEN)]
+    limit = ", as far as so few rounds can show" if compared.of(comparison.TOO_FEW) else ""
+    _end_comparison(worse, doubt(compared, partial=partial, few_rounds=few_rounds), limit)
+
+
+def _end_comparison(worse: list[str], doubt: str, limit: str = "") -> NoReturn:
+    """Print the answer as the last line, and exit with its code."""
+    from chaosblink.judgement.checkers.finding import names
+
+    _print(f"WORSE: {names(worse)}" if worse else f"CANNOT TELL: {doubt}" if doubt else f"NOT WORSE{limit}")
+    sys.exit(1 if worse else 2 if doubt else 0)
 
 
 @click.command()
@@ -97,7 +115,8 @@ def sign(
 ) -> None:
     """Record your decision on the page of a run or a night, and sign it together with every file in its folder.
 
-    Each promise that was broken, not judged or not timed needs a waiver. Later runs are compared with this one.
+    Each promise that was broken, not judged or not timed needs a waiver.
+    Later runs are compared with this one if git's allowed signers have your key.
     """
     from chaosblink.report import _night, signing, summary
     from chaosblink.signoff import keys, signature
@@ -112,14 +131,18 @@ def sign(
     if not is_night and (compared := summary.read(run).comparison):
         _print(compared)
     _print(*_few(_waivers(decision), "waivers"), *_scope(decision.scope))
+    if decision.accepted and (why := signature.distrust(run)):
+        _print(f"Later runs will ignore this signature: {why}")
     _print(f"report: {run / 'index.html'}")
     _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
 
 
 @click.command()
 @click.argument("run", type=FOLDER)
-@click.option("--signers", type=FILE, help="ssh-keygen's file of allowed signers; without it, any key is accepted.")
-@click.option("--complete", is_flag=True, help="Require every file of the run, not only the three of a baseline.")
+@click.option("--signers", type=FILE, help="ssh-keygen's file of allowed signers [default: that of git].")
+@click.option("--any-signer", is_flag=True, help="Accept any key, although anyone can sign under any name.")
+@click.option("--baseline-only", is_flag=True, help="Accept a folder that has only the three files of a baseline.")
+@click.option("--complete", is_flag=True, help="Require every file of the run. This is the default.")
 @click.option("--subject", metavar="VERSION", help="Require that the run tested this commit or stated version.")
 @click.option("--expect", multiple=True, metavar="NAME", help="Require this experiment, or `conformance` (repeatable).")
 @click.option(
@@ -152,31 +175,40 @@ def verify(
     chart: str | None = None,
     files: tuple[str, ...] = (),
     images: tuple[str, ...] = (),
+    any_signer: bool = False,
+    baseline_only: bool = False,
 ) -> None:
-    """Check the signature of a run or a night, and list every file that was changed, added or removed since.
+    """Check who signed a run or a night, and list every file that was changed, added or removed since.
 
-    A folder with only figures.json, signoff.json and signoff.json.sig is checked as a baseline.
-    Exit code 0 when the run was accepted, is unchanged, has what you require and no waiver has expired,
-    1 otherwise, 2 for bad input.
+    Without --signers, git's gpg.ssh.allowedSignersFile says who may sign.
+    Exit code 0 when an allowed signer accepted the run, it is whole and unchanged, has what you require and no waiver
+    has expired; 1 otherwise; 2 without a list of signers, or for bad input.
     """
     from chaosblink.signoff import signature
     from chaosblink.signoff.files import HARMLESS
+    from chaosblink.signoff.signers import Signers
 
+    if signers and any_signer:
+        raise PlatformError("--signers and --any-signer contradict each other: leave out one of them")
+    if complete and baseline_only:
+        raise PlatformError("--complete and --baseline-only contradict each other: leave out one of them")
     if not all(each.strip() for each in (subject, chart, *expect) if each is not None):
         raise PlatformError("--subject, --chart or --expect is empty: give it a value, or leave it out")
     if files and not chart:
         raise PlatformError("-f gives the values of a chart: name that with --chart")
     if bad := [each for each in images if not _IMAGE.fullmatch(each)]:
         raise PlatformError(f"--image {bad[0]!a} has no digest: write NAME@sha256:..., or only sha256:...")
-    statement, retired = _verified(run, signers)
+    allowed = Signers.read(signers) if signers else None if any_signer else Signers.of_git()
+    statement, retired = _verified(run, allowed)
     decision, differences = statement.decision, signature.differences(run, statement)
-    absent = set() if complete else signature.beyond_baseline(statement, differences)
+    absent = signature.beyond_baseline(statement, differences)
     differences = [each for each in differences if each not in absent]
     scope, changed = decision.scope, any(what not in HARMLESS for what, _ in differences)
     if scope and not (changed or absent):
         scope = _with_recorded(scope, run)
     objections = {
         "CHANGED since it was signed": changed,
+        "INCOMPLETE: only a baseline's three files are here, which needs --baseline-only": absent and not baseline_only,
         "REJECTED by its signer": not decision.accepted,
         "EXPIRED: a waiver has ended": any(waiver.expired for waiver in decision.waivers),
     }
@@ -193,8 +225,11 @@ def verify(
     if decision.note:
         _print(f"  note: {decision.note}")
     _print(*_scope(scope, briefly=bool(found or differences or absent)))
-    _print(_trust(signers, retired))
-    _print(_answer(found, decision, bool(absent), signers))
+    _print(_trust(allowed.path if allowed else None, retired))
+    if not (found or allowed or any_signer):
+        _print(_NO_SIGNERS)
+        sys.exit(2)
+    _print(_answer(found, decision, bool(absent), any_signer))
     sys.exit(1 if found else 0)
 
 
@@ -210,11 +245,11 @@ def _with_recorded(scope: Scope, run: Path) -> Scope:
     return replace(scope, tested=scope.tested or recorded.tested)
 
 
-def _answer(objections: list[str], decision: Decision, baseline_only: bool, signers: Path | None) -> str:
+def _answer(objections: list[str], decision: Decision, baseline_only: bool, any_signer: bool) -> str:
     """Return the last line, which agrees with the exit code."""
     if objections:
         return f"NOT VERIFIED: {'; '.join(dict.fromkeys(each.partition(':')[0] for each in objections))}"
-    limits = (", only as a baseline" if baseline_only else "") + ("" if signers else ", signer not checked")
+    limits = (", only as a baseline" if baseline_only else "") + (", signer not checked" if any_signer else "")
     return f"VERIFIED{limits}: {decision.word}"
 
 
@@ -226,7 +261,7 @@ def _few(lines: Iterable[str], what: str, most: int = _LISTED) -> list[str]:
     return [*every[: most - 1], f"  and {len(every) - most + 1} more {what}: --verbose lists them"]
 
 
-def _verified(run: Path, signers: Path | None) -> tuple[Statement, bool]:
+def _verified(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     """Return what `signature.checked` does, or end the command."""
     from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.signoff import signature
@@ -234,8 +269,6 @@ def _verified(run: Path, signers: Path | None) -> tuple[Statement, bool]:
 
     if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
         check_folder(run)
-    if signers and signers.resolve().is_relative_to(run.resolve()):
-        raise PlatformError(f"{signers} is part of the run, so it proves nothing: use your own list of signers")
     try:
         return signature.checked(run, signers)
     except signature.NotVerified as error:
@@ -346,7 +379,7 @@ def _scope(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
 def _trust(signers: Path | None, retired: bool) -> str:
     """Say what is known about the signer."""
     if not signers:
-        return "The signer was NOT checked: anyone can change a run and sign it again. Use --signers FILE."
+        return "The signer was NOT checked: anyone can change a run and sign it again."
     if not retired:
         return f"{signers} allows this signer."
     return (

@@ -22,6 +22,7 @@ from chaosblink.signoff.comparison import (
     WORSE,
     Change,
     Comparison,
+    rounds_against,
 )
 from chaosblink.signoff.rank_test import ALPHA
 from chaosblink.signoff.snapshot import Figure, Snapshot, started
@@ -59,9 +60,32 @@ def sentence(compared: Comparison) -> str:
         parts.append(f"too few rounds to compare {counted(few, 'figure')}{hint}")
     elif not compared.of(WORSE, BROKEN, UNCLEAR):
         parts.append("nothing found worse" if parts else SAME)
-    power = f"; finding a slowdown takes at least {compared.needed} rounds in each run" if compared.tested else ""
+    power = f"; ruling out a slowdown takes at least {compared.needed} rounds in each run" if compared.tested else ""
     rates = f"; {compared.other_rates}" if compared.other_rates else ""
     return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}{rates}."
+
+
+def doubt(compared: Comparison, *, partial: bool, few_rounds: bool) -> str:
+    """Say why a regression may have been missed, and what to do; empty if it would have shown.
+
+    `partial` accepts that experiments were left out, and `few_rounds` that the rank test has too few rounds.
+    """
+    if compared.obstacle:
+        step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
+        if any(change.key == "load" for change in compared.of(UNCLEAR)):
+            step = "set the baseline's load with --load or `rates`"
+        return f"{compared.obstacle}; {step}"
+    if compared.left_out and not partial:
+        step = "run those too, or accept that with `compare --partial` or by naming the run's experiments"
+        return f"the new run lacks {', '.join(compared.left_out)}; {step}"
+    if (few := compared.of(TOO_FEW)) and not few_rounds:
+        old = min(len(each.old.known) for each in few if each.old)
+        new = min(len(each.new.known) for each in few if each.new)
+        needed = max(compared.needed, rounds_against(compared.old)[0])
+        which = "the new run" if old >= needed else "the old run" if new >= needed else "both runs"
+        step = f"repeat {which} with --rounds {needed}, or accept that with --few-rounds"
+        return f"too few rounds to rule out a slowdown ({old} before, {new} now); {step}"
+    return ""
 
 
 def headlines(compared: Comparison) -> str:
@@ -115,7 +139,7 @@ def method(compared: Comparison) -> str:
         f"Mann-Whitney rank test on each figure that varies ({compared.tested} here), with Holm's correction. "
         f"A change counts if p is at most {ALPHA} and the shift is at least {LEAST_SHARE:.0%} and, for a time, "
         f"{LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one. "
-        "A time is also worse if several rounds took over twice as long as the worst old one."
+        "A time is also worse if it has doubled, or if several rounds took over twice as long as the worst old one."
     )
 
 

@@ -28,7 +28,7 @@ from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, Row, read_rows, sentence, word_of
 from chaosblink.signoff import _gate, signature, snapshot, trend
-from chaosblink.signoff.comparison import UNCLEAR, WORSE, Comparison, compare
+from chaosblink.signoff.comparison import WORSE, Comparison, compare, rounds_against
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 
 _ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
@@ -120,12 +120,15 @@ def _median(values: Iterable[float | None]) -> float | None:
 
 
 def snapshot_of(folder: Path) -> Snapshot:
-    """Return a run's snapshot without writing into its folder; that of a signed run must be the one that was signed."""
+    """Return a run's snapshot without writing into its folder; that of a signed run must be the one that was signed.
+
+    It names its signer only if git's allowed signers have the key.
+    """
     if signature.is_signed(folder):
         statement = signature.verified(folder)
         if not signature.has_signed_figures(folder, statement):
             raise signature.NotVerified(f"{folder / FIGURES} is not the file that was signed: restore it")
-        signer = statement.decision.by if statement.decision.accepted else ""
+        signer = statement.decision.by if statement.decision.accepted and not signature.distrust(folder) else ""
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=signer)
     if (folder / FIGURES).exists():
         taken = snapshot.read(folder / FIGURES, Snapshot)
@@ -153,16 +156,30 @@ class Earlier:
     """The folder of `--gate`, which holds the figures of the last run that passed."""
     _first: Snapshot | None = None
     """The figures against which `--gate` looks for a slow drift."""
+    few_rounds: bool = False
+    """Whether the user accepts a comparison with too few rounds."""
 
     @classmethod
-    def named(cls, baseline: Path | None, history: Path | None) -> Earlier:
+    def named(cls, baseline: Path | None, history: Path | None, few_rounds: bool = False) -> Earlier:
         """Read both now, so that a mistake shows before a run begins."""
+        if few_rounds and not baseline:
+            raise PlatformError("--few-rounds is about the comparison with --baseline: name one, or leave it out")
         if history:
             trend.check(history)
             if not os.access(history if history.exists() else history.parent, os.W_OK):
                 raise PlatformError(f"{history} cannot be written: name a file in an existing folder of yours")
             signature.check_unsigned(history.parent)
-        return cls(snapshot_of(baseline) if baseline else None, history)
+        return cls(snapshot_of(baseline) if baseline else None, history, few_rounds=few_rounds)
+
+    def rounds(self, experiments: Sequence[str]) -> int | None:
+        """Return the rounds that can rule out a slowdown; PlatformError if the baseline has too few for that."""
+        if not self.baseline or self.few_rounds:
+            return None
+        good, enough = rounds_against(self.baseline, experiments)
+        if not enough:
+            step = f"make one by running the old version with --rounds {good}, or accept that with --few-rounds"
+            raise PlatformError(f"the baseline has too few rounds to rule out a slowdown: {step}")
+        return enough
 
     def _gated(self, gate: Path) -> Earlier:
         """Take the baseline from the folder of `--gate`, which is empty or missing before the first run."""
@@ -222,9 +239,12 @@ class Earlier:
             compared = _gate.compared(self.baseline, own, known, timed=True)
         untimed = {key for key, figure in own.figures.items() if key in known and figure.verdict == NOT_TIMED}
         compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
-        if compared.obstacle:
-            why = f"cannot compare: {compared.obstacle}. {_ACCEPT}" if self.gate else _why_not(compared)
-            circumstances.fail(folder, Failure(NOT_WORSE, promised, why, 2))
+        if self.gate:
+            why = compared.obstacle and f"{compared.obstacle}. {_ACCEPT}"
+        else:
+            why = comparison_view.doubt(compared, partial=_names_experiments(folder), few_rounds=self.few_rounds)
+        if why:
+            circumstances.fail(folder, Failure(NOT_WORSE, promised, f"cannot compare: {why}", 2))
         else:
             circumstances.clear(folder, NOT_WORSE)
 
@@ -243,15 +263,14 @@ def check_distinct(baseline: Path | None, run: Path) -> None:
 
 def check_comparable(compared: Comparison) -> None:
     """Raise PlatformError with the reason if the runs, or some of their figures, cannot be compared."""
-    if compared.obstacle:
-        raise PlatformError(_why_not(compared))
+    if why := comparison_view.doubt(compared, partial=True, few_rounds=True):
+        raise PlatformError(f"cannot compare: {why}")
 
 
-def _why_not(compared: Comparison) -> str:
-    step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
-    if any(change.key == "load" for change in compared.of(UNCLEAR)):
-        step = "set the baseline's load with --load or `rates`"
-    return f"cannot compare: {compared.obstacle}; {step}"
+def _names_experiments(folder: Path) -> bool:
+    """Return whether the user chose a run's experiments, and so left out the baseline's other ones on purpose."""
+    options = read_object(folder / RUN, {}).get("options")
+    return isinstance(options, dict) and bool(options.get("experiments"))
 
 
 def _runs_before(folder: Path, own: Snapshot) -> list[Path]:
@@ -266,10 +285,17 @@ def _runs_before(folder: Path, own: Snapshot) -> list[Path]:
 
 
 def _last_signed(runs: list[Path], own: Snapshot) -> Snapshot | None:
+    """Return the first of these runs that an allowed signer has accepted, and say if a signature is ignored."""
+    is_explained = False
     for run in filter(signature.is_signed, runs):
         with _or_skipped():
-            if (found := snapshot_of(run)).signed_by and found.figures.keys() & own.figures.keys():
+            if not (found := snapshot_of(run)).figures.keys() & own.figures.keys():
+                continue
+            if found.signed_by:
                 return found
+            if not is_explained and (why := signature.distrust(run)):
+                is_explained = True
+                raise signature.NotVerified(f"the signed run {run}: {why}")
     return None
 
 

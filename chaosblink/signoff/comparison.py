@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
 from math import comb
 from statistics import median
@@ -23,11 +23,13 @@ _TAIL_FACTOR, _TAIL_MS, _TAIL_ROUNDS, _TAIL_CHANCE = 2, 1000.0, 3, 0.1
 
 The chance that so many of the slowest rounds are all new must also be at most 10 %, so long runs need more of them.
 """
+_PLAIN_ROUNDS = 3
+"""With this many rounds in each run, a time that has doubled is worse even without the rank test."""
 _REJOINS = "redundant"
 """Marks the promises about a server's return. A sound one may wait for a periodic check, which looks like a tail."""
 COLLAPSED = 0.5
 """A capacity is worse at this share of the old one. A run measures it once, so a smaller change may be chance."""
-_LIGHTER = 0.75
+LIGHTER = 0.75
 """Below this share of the old load, a run is an easier test, and cannot show that nothing is worse."""
 SATURATED = 0.5
 """Times are not compared if other programs used more than this share of the machine in the median round."""
@@ -162,16 +164,53 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
             p = (greater if test.shift > 0 else less)[key]
             word, factor = _by_ranks(was, now, test, p, len(tests)), 1 + test.shift / max(median(was.known), 1)
             found = ""
-            if word == SAME and _REJOINS not in key and (tail := _slow_tail(was, now)):
-                word, factor = WORSE, min(tail) / max(*was.known, 1)
-                found = f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
+            if word in (SAME, TOO_FEW) and _REJOINS not in key:
+                if _has_doubled(was, now):
+                    word, found = WORSE, "every round was slower than every old one, and the median has doubled"
+                elif tail := _slow_tail(was, now):
+                    word, factor = WORSE, min(tail) / max(*was.known, 1)
+                    found = f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
             why = _spoilt(old, new, key, word, factor) if now.unit.startswith("ms") else ""
             word = UNCLEAR if why else word
             if ORDER.index(word) < ORDER.index(change.word):
                 change = replace(change, word=word, why=why or found or change.why)
             change = replace(change, ranked=test, p=p)
+        elif was and now and change.word == SAME and _is_time(was) and _is_time(now):
+            # Equal times prove no more than different ones: a slowdown must have had a chance to show.
+            is_shown = can_tell(len(was.known), len(now.known), max(len(tests), 1))
+            change = change if is_shown else replace(change, word=TOO_FEW)
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+
+
+def rounds_against(baseline: Snapshot, experiments: Collection[str] = ()) -> tuple[int, int | None]:
+    """Return the rounds that a good baseline has, and those that a run of these experiments needs against this one.
+
+    A new run makes up for a short baseline with up to twice as many rounds. If that is not enough, it gets None.
+    """
+    figures = [each for each in baseline.figures.values() if each.verdict not in _NO_FIGURE]
+    figures = [each for each in figures if each.experiment in experiments] or figures
+    counts = [len(each.known) for each in figures if _is_time(each) or (each.sampled and len({*each.known}) > 1)]
+    good = max(rounds_needed(len(counts)), _PLAIN_ROUNDS)
+    enough = (
+        rounds for rounds in range(good, 2 * good + 1) if can_tell(min(counts, default=good), rounds, len(counts))
+    )
+    return good, next(enough, None)
+
+
+def _is_time(figure: Figure) -> bool:
+    return figure.sampled and bool(figure.known) and figure.unit.startswith("ms")
+
+
+def _has_doubled(old: Figure, new: Figure) -> bool:
+    """Return whether every new round is slower than every old one, and the median has doubled.
+
+    It must also be 1 s above the worst old round, because short times double by chance.
+    """
+    if not _is_time(new) or min(len(old.known), len(new.known)) < _PLAIN_ROUNDS:
+        return False
+    worst = max(old.known)
+    return min(new.known) > worst and median(new.known) > max(2 * median(old.known), worst + _TAIL_MS)
 
 
 def _slow_tail(old: Figure, new: Figure) -> list[float]:
@@ -243,7 +282,7 @@ def _capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
 def _lighter(old: Snapshot, new: Snapshot) -> Iterator[Change]:
     """Yield a clear fall of the load, whether the user, the machine or a slower release has caused it."""
     before, after = _offered(old), _offered(new)
-    if before and after is not None and after < _LIGHTER * before:
+    if before and after is not None and after < LIGHTER * before:
         was, now = (Figure("", "Requests a second", "", None, "pass", [load], False) for load in (before, after))
         why = f"the new run was an easier test, with {after:g} instead of {before:g} requests a second"
         yield Change("load", UNCLEAR, was, now, why)

@@ -13,7 +13,7 @@ from pathlib import Path
 from chaosblink.instances import PlatformError
 from chaosblink.signoff import files, keys, snapshot
 from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
-from chaosblink.signoff.signers import Signed, Signers
+from chaosblink.signoff.signers import GIT_SETTING, Signed, Signers
 from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
 
 _NIGHT = "night.json"
@@ -161,21 +161,34 @@ def verified(run: Path, signers: Path | None = None) -> Statement:
 
     Only `signers`, a file of allowed signers, ties the key to the name. Without it, any key is accepted.
     """
-    return checked(run, signers)[0]
+    return checked(run, Signers.read(signers) if signers else None)[0]
 
 
-def checked(run: Path, signers: Path | None = None) -> tuple[Statement, bool]:
+def distrust(run: Path) -> str:
+    """Return why a run's signature counts for no later run; empty if git's allowed signers have its key."""
+    try:
+        if not (signers := Signers.of_git()):
+            return f"there is no list of allowed signers; name one with `git config {GIT_SETTING} FILE`"
+        checked(run, signers)
+    except PlatformError as error:
+        return str(error)
+    return ""
+
+
+def checked(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     """Return what `verified` does, and whether `signers` allowed the key only when it signed, but no longer today."""
+    if signers and signers.path.resolve().is_relative_to(run.resolve()):
+        raise PlatformError(f"{signers.path} is part of the run, so it proves nothing: use your own list of signers")
     signed = _signed(run)
     statement = snapshot.read(run / STATEMENT, Statement)
     if signed.key != statement.decision.key:
         raise NotVerified(f"{run / STATEMENT} was not signed with the key that it names")
     if not signers:
         return statement, False
-    allowed, by = Signers.read(signers), statement.decision.by
-    if refusal := allowed.refusal(signed, by, _signing_time(run, statement)):
+    by = statement.decision.by
+    if refusal := signers.refusal(signed, by, _signing_time(run, statement)):
         raise NotVerified(refusal)
-    return statement, bool(allowed.refusal(signed, by, time.time()))
+    return statement, bool(signers.refusal(signed, by, time.time()))
 
 
 def _signing_time(run: Path, statement: Statement) -> float:

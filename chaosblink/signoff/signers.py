@@ -7,14 +7,17 @@ import binascii
 import codecs
 import hashlib
 import re
+import subprocess
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.signoff.keys import NAMESPACE, ssh_keygen
+from chaosblink.subject import _git
 
+GIT_SETTING = "gpg.ssh.allowedSignersFile"
 KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
 OPTION = r'(?:"[^"]*"|[^\s"])+'
 STEPS = {
@@ -42,6 +45,15 @@ class Signers:
 
     path: Path
     lines: list[bytes]
+    revoked: Path | None = None
+    """A file of keys that may sign nothing, whatever the lines say."""
+
+    @classmethod
+    def of_git(cls) -> Signers | None:
+        """Return the signers that git allows in the current folder; None if it has no list."""
+        if not (path := _git_path(GIT_SETTING)):
+            return None
+        return replace(cls.read(path), revoked=_git_path("gpg.ssh.revocationFile"))
 
     @classmethod
     def read(cls, path: Path) -> Signers:
@@ -56,11 +68,13 @@ class Signers:
 
     def refusal(self, signed: Signed, by: str, at: float) -> str:
         """Return why the file does not allow a signature in this name at this time; empty if it does."""
+        revoked = ("-r", str(self.revoked)) if self.revoked else ()
         with tempfile.TemporaryDirectory(prefix="chaosblink-verify-") as scratch:
             allowed, signature = Path(scratch, "allowed"), Path(scratch, "signature")
             allowed.write_bytes(b"".join(line + b"\n" for line in self.lines))
             signature.write_bytes(signed.signature)
-            verify = ("-Y", "verify", "-n", NAMESPACE, "-s", str(signature), "-f", str(allowed), "-I", by, "-O")
+            files = ("-s", str(signature), "-f", str(allowed), *revoked)
+            verify = ("-Y", "verify", "-n", NAMESPACE, *files, "-I", by, "-O")
             done = ssh_keygen(
                 *verify, time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at)), stdin=signed.content
             )
@@ -69,6 +83,8 @@ class Signers:
                 done = ssh_keygen(*verify, local, stdin=signed.content)
         if not done.returncode:
             return ""
+        if self.revoked and not replace(self, revoked=None).refusal(signed, by, at):
+            return f"{self.revoked} revokes the key {signed.key}"
         found = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
         cause = self._cause(signed, {int(number): said for number, said in found})
         return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
@@ -98,6 +114,25 @@ class Signers:
         if not any(map(_fingerprint, lines.values())):
             return "it holds no public key; each line needs a name, a space, and the content of a .pub file"
         return "no line has this key"
+
+
+def _git_path(setting: str) -> Path | None:
+    """Return the file that a setting of git names. Like git, read a relative path from the top of the work tree."""
+    try:
+        named = _git(Path(), "config", "--type=path", "--default=", "--get", setting)
+    except FileNotFoundError:  # git is not installed
+        return None
+    except subprocess.SubprocessError:
+        raise PlatformError(f"git cannot read its setting {setting}: `git config --list` shows why") from None
+    if not named:
+        return None
+    try:
+        path = Path(_git(Path(), "rev-parse", "--show-cdup"), named)
+    except subprocess.SubprocessError:  # outside a repository
+        path = Path(named)
+    if not path.exists():
+        raise PlatformError(f"git's {setting} names {path}, which does not exist: correct that setting")
+    return path
 
 
 def _misnamed(line: str) -> str:

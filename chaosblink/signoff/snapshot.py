@@ -70,7 +70,7 @@ class Snapshot:
     experiments: dict[str, Experiment]
     figures: dict[str, Figure]
     signed_by: str = ""
-    """Set only in a baseline, after its signature was checked."""
+    """Set only in a baseline, if an allowed signer has accepted it."""
     verdict: str = ""
     """The run's headline; earlier releases did not record it."""
     rates: dict[str, str] = field(default_factory=dict)

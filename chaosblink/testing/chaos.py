@@ -25,6 +25,7 @@ _NOT_FOR_TESTS = (
     "--confirm",
     "--experiment",
     "--find-load",
+    "--few-rounds",
     "--history",
     "--list",
     "--result",

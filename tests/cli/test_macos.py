@@ -30,9 +30,9 @@ def test_a_run_is_reported_compared_signed_and_verified(call, tmp_path):
     old, new = (build(tmp_path / f"run-{seed}", ["vault-leader-kill"], 1, seed=seed) for seed in (1, 2))
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "kim", "-f", tmp_path / "key"], check=True)
     assert "KEPT" in call(0, "report", new)
-    call(0, "compare", old, new)
+    call(0, "compare", old, new, "--few-rounds")
     call(0, "sign", new, "--key", tmp_path / "key")
-    assert "UNCHANGED" in call(0, "verify", new)
+    assert "UNCHANGED" in call(0, "verify", new, "--any-signer")
 
 
 @pytest.mark.long

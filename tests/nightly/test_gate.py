@@ -15,7 +15,7 @@ from nightly.parts import CHAOSBLINK, Experiments, Size
 from nightly.rules import Rule
 from tests.support import synthetic_run
 from tests.support.nights import latest, night
-from tests.support.signoff.runs import _quick_reports, call, edit  # noqa: F401
+from tests.support.signoff.runs import _quick_reports, call, edit, trust  # noqa: F401
 
 KILL = "vault-leader-kill"
 OUTAGE = f"{KILL}/vault-writes-back"
@@ -61,8 +61,10 @@ def gate(home, recording, monkeypatch):
 
 
 @pytest.fixture
-def key(tmp_path):
+def key(tmp_path, monkeypatch):
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "<b>Ada", "-f", tmp_path / "key"], check=True)
+    (tmp_path / "allowed").write_text(f"* {(tmp_path / 'key.pub').read_text()}")
+    trust(monkeypatch, tmp_path / "allowed")
     return f"--key={tmp_path / 'key'}"
 
 
@@ -123,7 +125,7 @@ def test_a_copy_of_a_run_does_not_clear_its_failed_comparison(recording, tmp_pat
 
 
 @pytest.mark.long
-def test_a_signature_accepts_a_deliberate_change(home, gate, key):
+def test_a_signature_accepts_a_deliberate_change(home, gate, key, monkeypatch):
     gate("1")
     make_quicker(home / "1/gate/report")
     gate("3")
@@ -131,6 +133,10 @@ def test_a_signature_accepts_a_deliberate_change(home, gate, key):
     call(0, "sign", home / "3", key, "--waive", "nothing-is-worse", "2999-01-01", "Longer timeouts")
     result = gate("4")
     assert (result.word, result.compared_with) == ("PASSED", "3")
+    shutil.rmtree(home / "4")
+    trust(monkeypatch, "")
+    result = gate("5")
+    assert (result.word, result.compared_with) == ("FAILED", "1")
 
 
 def test_a_fixed_baseline_fails_a_night_too(home, gate, monkeypatch):
@@ -138,8 +144,9 @@ def test_a_fixed_baseline_fails_a_night_too(home, gate, monkeypatch):
     assert gate("1", ()).word == "PASSED"
     (signed := home.with_name("signed-gate")).mkdir()
     shutil.copy(home / "1/gate/report/figures.json", signed)
+    assert gate("2", ()).word == "PASSED", "a short night has few rounds on purpose"
     make_quicker(signed)
-    assert gate("2", ()).word == "FAILED"
+    assert gate("3", ()).word == "FAILED"
     assert "replace the baseline in reports/signed-gate" in latest(home)
 
 
@@ -225,6 +232,25 @@ def test_verify_can_demand_a_whole_night(home, key, left_out, code):
     page.write(nights.opened(home, "1", nights.Tested("abc1234", "", Size(), ""), [*passed]), passed)
     call(0, "sign", home / "1", key)
     call(code, "verify", home / "1", "--expect=platform")
+
+
+@pytest.mark.parametrize(
+    ("part", "answer", "group"),
+    [
+        ("gate", "Not known: nothing failed, but a stand-in replaced ZITADEL.", "platform-on-stand-in"),
+        ("local", "Yes, but only the stand-in for ZITADEL was tested in local.", "platform"),
+    ],
+)
+@pytest.mark.parametrize("facts", [{"stand_ins": {"ZITADEL": "ours"}}, {"versions": {"identity": "stand-in 1"}}])
+def test_a_night_on_the_stand_in_passes_but_is_not_fit_for_release(home, key, part, answer, group, facts):
+    passed = {each.name: results.Result() for each in parts.named([parts.PLATFORM], Size())}
+    nights.write(home / "1" / part / "step-1/run/run.json", facts)
+    summary = page.write(nights.opened(home, "1", nights.Tested("abc1234", "", Size(), ""), [*passed]), passed)
+    assert (summary.result, summary.exit_code) == ("PASSED", 0)
+    assert all(answer in latest(home, name).replace("\\", "") for name in ("index.html", "summary.md", "summary.json"))
+    call(0, "sign", home / "1", key)
+    assert answer in call(0, "verify", home / "1", f"--expect={group}")
+    call(int(group != "platform"), "verify", home / "1", "--expect=platform")
 
 
 def test_a_gate_on_the_stand_in_says_so_and_is_not_the_gate_on_zitadel(home, gate):

@@ -67,7 +67,7 @@ def test_shards_become_one_run_that_can_be_signed() -> None:
     assert (facts["machine"]["cores"], facts["versions"], facts["options"]["strict"]) == ([2, 4], {"redis": "7"}, True)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", "key"], check=True)
     assert chaosblink("sign", run, "--key", "key").exit_code == 0
-    assert chaosblink("verify", run).exit_code == 0
+    assert chaosblink("verify", run, "--any-signer").exit_code == 0
     assert [digests(ONE), digests(TWO)] == before
 
 

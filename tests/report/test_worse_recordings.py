@@ -59,7 +59,7 @@ def exit_codes(folder, sound, looser, quick):
     `quick` leaves out the baseline and the looser promises, which both read the recording again.
     """
     facts = json.loads((folder / "run.json").read_text())
-    second, baseline = decide(sound), None if quick else Earlier(snapshot_of(sound))
+    second, baseline = decide(sound), None if quick else Earlier(snapshot_of(sound), few_rounds=True)
     for asked in [None] if quick else [None, looser]:
         if asked:
             promises.ask(folder, asked)

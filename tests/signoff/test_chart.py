@@ -84,7 +84,7 @@ def at_hand(tmp_path, monkeypatch):
 def test_the_report_and_the_signature_name_the_chart_but_no_value(run):
     page = read(run / "index.html").text
     assert all(each in page for each in ("Chart: shop 1.2.0, with the values scrypt:", "web:1", DIGEST))
-    assert f"image: web:1 ({DIGEST})" in call(0, "verify", run, "--verbose")
+    assert f"image: web:1 ({DIGEST})" in call(0, "verify", run, "--any-signer", "--verbose")
     assert not [file for file in run.iterdir() if file.is_file() and b"s3cret" in file.read_bytes()]
 
 
@@ -108,7 +108,7 @@ def test_only_a_run_with_the_image_of_a_stand_in_says_so(run, tmp_path):
 )
 def test_verify_objects_to_any_change_that_can_reach_the_cluster(run, at_hand, change, said):
     write(at_hand, change)
-    assert said in call(int(bool(said)), "verify", run, "--chart", "shop", "-f", "values.yaml")
+    assert said in call(int(bool(said)), "verify", run, "--any-signer", "--chart", "shop", "-f", "values.yaml")
 
 
 @pytest.mark.usefixtures("at_hand")
@@ -117,7 +117,7 @@ def test_a_packaged_chart_matches_its_folder(run):
     shutil.rmtree("shop/charts/cache")
     subprocess.run([helm.program(), "package", "shop"], check=True)
     for chart in ("shop", "shop-1.2.0.tgz"):
-        call(0, "verify", run, "--chart", chart, "-f", "values.yaml")
+        call(0, "verify", run, "--any-signer", "--chart", chart, "-f", "values.yaml")
     assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
 
 
@@ -152,12 +152,12 @@ def test_other_files_do_not_make_the_same_values_differ(run, at_hand):
 
 def test_a_signature_of_0_7_0_still_matches_only_its_chart(at_hand):
     run = signed(at_hand, [pod("web:1", DIGEST), pod("cache:1", DIGEST)], **DIGESTS_OF_0_7_0)
-    call(0, "verify", run, "--chart", "shop", "-f", "values.yaml")
+    call(0, "verify", run, "--any-signer", "--chart", "shop", "-f", "values.yaml")
     assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
 
 
 def test_an_image_is_required_by_its_digest(run):
-    call(0, "verify", run, "--image", DIGEST, "--image", f"web@{DIGEST}", "--image", f"web:1@{DIGEST}")
+    call(0, "verify", run, "--any-signer", "--image", DIGEST, "--image", f"web@{DIGEST}", "--image", f"web:1@{DIGEST}")
     for other in ("web:2", "cache:1"):
         assert "did not run" in call(1, "verify", run, "--image", f"{other}@{DIGEST}")
     assert "did not run" in call(1, "verify", run, "--image", f"web:1@{DIGEST[:-1]}1")

@@ -21,7 +21,7 @@ from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
 from tests.support.rendered_page import read
-from tests.support.signoff.runs import EXPERIMENT, MARKUP, SIGNER, call, edit
+from tests.support.signoff.runs import EXPERIMENT, MARKUP, SIGNER, call, edit, trust
 from tests.support.signoff.runs import _quick_reports as _quick_reports
 from tests.support.signoff.runs import keys as keys
 from tests.support.signoff.runs import originals as originals
@@ -33,7 +33,7 @@ STAND_IN = "Identity server: a stand-in, not ZITADEL. The chart is ours, not the
 
 
 def test_a_signed_run_verifies_anywhere_and_shows_its_decision(runs, keys):
-    assert "NOT checked" in call(0, "verify", runs / "signed")
+    assert "NOT checked" in call(0, "verify", runs / "signed", "--any-signer")
     assert "allows this signer" in call(0, "verify", runs / "signed", "--signers", keys / "allowed")
     assert f"Signed by {SIGNER}" in read(runs / "signed/index.html").text
     assert "not signed" in call(1, "verify", runs / "later")
@@ -69,6 +69,19 @@ def test_another_key_cannot_sign_in_the_signers_name(runs, keys):
         file.unlink()
     call(0, "sign", run, "--key", keys / "other")
     assert "does not allow" in call(1, "verify", run, "--signers", keys / "allowed")
+    assert "does not allow" in call(1, "verify", run)
+
+
+@pytest.mark.parametrize("has_list", [True, False])
+def test_only_an_allowed_signer_makes_a_run_the_baseline(runs, keys, monkeypatch, has_list):
+    for file in (runs / "signed").glob("signoff.*"):
+        file.unlink()
+    trust(monkeypatch, keys / "allowed" if has_list else "")
+    assert "Later runs will ignore this signature" in call(0, "sign", runs / "signed", "--key", keys / "other")
+    said = call(0, "report", runs / "later")
+    assert ("does not allow the key" if has_list else "no list of allowed signers") in said
+    assert not (runs / "later/baseline.json").exists()
+    assert "Since the earlier run" in call(0, "compare", runs / "signed", runs / "later", "--few-rounds")
 
 
 def test_no_command_changes_a_signed_run(runs, keys):
@@ -204,7 +217,9 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
-    assert "1 promise worse" in call(1, "run", EXPERIMENT, "--baseline", old, "--history", runs / "all.jsonl")
+    assert "1 promise worse" in call(
+        1, "run", EXPERIMENT, "--rounds=1", "--baseline", old, "--history", runs / "all.jsonl"
+    )
     assert "1 worse than before" in read(new / "index.html").text
     assert [each.name for each in trend.read(runs / "all.jsonl")] == ["later"]
     assert "not a run's folder" in call(2, "run", "--baseline", runs)
@@ -215,7 +230,7 @@ def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_pat
     before = files.digests(copy)
     call(0, "sign", earlier_run, "--key", keys / "own")
     call(0, "verify", earlier_run)
-    assert "Since the signed run" in call(0, "compare", earlier_run, copy)
+    assert "Since the signed run" in call(2, "compare", earlier_run, copy)
     assert files.digests(copy) == before
 
 
@@ -283,18 +298,20 @@ def test_a_waiver_does_not_prove_a_load_that_was_not_sent(runs, keys):
 def test_a_part_of_the_experiments_is_compared_only_on_request(runs):
     both = build(runs / "both", [EXPERIMENT, "redis-master-kill"], 1)
     assert "lacks redis-master-kill" in call(2, "compare", both, runs / "signed")
-    call(0, "compare", both, runs / "signed", "--partial")
+    call(0, "compare", both, runs / "signed", "--partial", "--few-rounds")
 
 
 def test_two_sound_runs_are_equal_and_need_no_waiver(runs, keys):
-    assert "the same verdicts" in call(0, "report", runs / "later", "--baseline", runs / "signed")
+    assert "too few rounds to rule out" in call(2, "report", runs / "later", "--baseline", runs / "signed")
+    assert "the same verdicts" in call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds")
     assert "waived" not in call(0, "sign", runs / "later", "--key", keys / "own")
 
 
 def test_a_replaced_comparison_stays_on_the_page(runs):
     worse = circumstances.Failure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
     circumstances.fail(runs / "later", worse)
-    assert "baseline failed. 1 promise worse" in call(0, "report", runs / "later", "--baseline", runs / "signed")
+    said = call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds")
+    assert "baseline failed. 1 promise worse" in said
 
 
 @pytest.mark.long

@@ -9,6 +9,7 @@ from chaosblink.report import circumstances, earlier, signing
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
+from chaosblink.signoff import comparison
 from tests.support.signoff.figures import SOUND
 from tests.support.signoff.figures import run as figures
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
@@ -21,7 +22,7 @@ def sound(tmp_path_factory):
 
 
 @pytest.mark.long
-def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys):  # noqa: F811
+def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys, monkeypatch):  # noqa: F811
     gate = tmp_path / "gate"
 
     def night(day):
@@ -34,7 +35,11 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys)
     edit(gate / "figures.json", lambda each: each.update(rules={"vault-voters": "pass"}))
     assert night("12") == (1, "11")
     call(0, "sign", tmp_path / "12", "--key", keys / "own", "--waive", "nothing-is-worse", "2999-01-01", "On purpose")
+    assert night("13") == (2, "11")  # the rule is accepted, but one round cannot rule out a slowdown
+    monkeypatch.setattr(comparison, "can_tell", lambda *_: True)
+    shutil.rmtree(tmp_path / "13")
     assert night("13") == (0, "13")
+    monkeypatch.undo()
     edit(gate / "figures.json", lambda each: each["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[1]))
     assert night("14") == (2, "13")
 

@@ -26,7 +26,13 @@ LOG, THREE = "caf\u00e9/round-01/server.log", ("figures.json", "signoff.json", "
 def _alone(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
+    monkeypatch.setenv("GIT_CONFIG_NOSYSTEM", "1")
+    for name in ("SSH_AUTH_SOCK", "XDG_CONFIG_HOME", "GIT_CONFIG_GLOBAL", "GIT_CONFIG_COUNT"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def git(*arguments):
+    subprocess.run(["git", *arguments], check=True, capture_output=True)
 
 
 def keygen(*arguments):
@@ -91,7 +97,7 @@ def test_the_default_key_may_be_in_the_agent_alone(monkeypatch, tmp_path_factory
             monkeypatch.setenv("SSH_AUTH_SOCK", str(socket))
             until(lambda: subprocess.run(["ssh-add", "-q", key], check=True), 30, "the agent takes the key")
             key.unlink()
-            verify(0, signed(keys.usual_key()))
+            verify(0, signed(keys.usual_key()), "--any-signer")
         finally:
             agent.terminate()
 
@@ -132,6 +138,37 @@ def test_signers_are_read_as_git_users_keep_them():
         f'{KIM} namespaces="git" {key}\n{KIM} {key}',
     ):
         assert "allows this signer." in verify(0, run, signers=content)
+
+
+def test_without_a_list_of_signers_we_cannot_tell():
+    new_key()
+    run = signed()
+    assert verify(2, run).splitlines()[-1].startswith("CANNOT TELL who signed")
+    assert "VERIFIED, signer not checked" in verify(0, run, "--any-signer")
+    assert "contradict" in verify(2, run, "--any-signer", signers="")
+    (run / "index.html").unlink()
+    assert "removed: index.html" in verify(1, run)
+
+
+def test_the_signers_of_git_apply_unless_others_are_named(monkeypatch):
+    new_key(), new_key(name="other")
+    run = signed().absolute()
+    git("config", "--global", "gpg.ssh.allowedSignersFile", "~/of-git")
+    assert "does not exist" in verify(2, run)
+    Path("of-git").write_text(f"{KIM} {public('other')}")
+    assert "no line has this key" in verify(1, run)
+    verify(0, run, signers=f"{KIM} {public()}")
+    git("init", "-q")
+    git("config", "gpg.ssh.allowedSignersFile", "signers")
+    Path("below").mkdir()
+    monkeypatch.chdir("below")
+    assert "../signers allows this signer" in verify(0, run)
+    git("config", "gpg.ssh.revocationFile", "other.pub")
+    verify(0, run)
+    git("config", "gpg.ssh.revocationFile", "key.pub")
+    assert "revokes the key" in verify(1, run)
+    git("config", "gpg.ssh.allowedSignersFile", "run/index.html")
+    assert "is part of the run" in verify(2, run)
 
 
 def test_a_refused_signer_is_told_the_cause():
@@ -194,6 +231,7 @@ def test_a_run_verifies_after_git_with_autocrlf():
     run = "out" / run
     assert b"\r\n" in (run / "signoff.json.sig").read_bytes()
     assert "as after git on Windows: 3" in verify(0, run, signers=f"{KIM} {public()}")
+    subprocess.run([*git, "config", "gpg.ssh.allowedSignersFile", "signers"], check=True)
     assert snapshot_of(run).signed_by == KIM
     rewrite(run / LOG, lambda it: it.replace(b"200", b"500"))
     assert f"changed: {LOG}" in verify(1, run)
@@ -208,7 +246,7 @@ def test_litter_and_respelt_names_are_no_change():
     (run / "__MACOSX/logs").mkdir(parents=True)
     for name in (".DS_Store", "Thumbs.db", "desktop.ini", "__MACOSX/logs/._a", "index.html:Zone.Identifier"):
         (run / name).write_text("litter")
-        assert f"ignored: {name}" in verify(0, run, "--verbose")
+        assert f"ignored: {name}" in verify(0, run, "--verbose", "--any-signer")
 
 
 @pytest.mark.parametrize("name", [".DS_Store/page.html", "__MACOSX/page.html", "__MACOSX/round-01/._a", "Thumbs.db.js"])
@@ -226,17 +264,19 @@ def test_three_files_verify_as_a_baseline_only():
     small.mkdir()
     for name in THREE:
         shutil.copy(run / name, small)
-    said = verify(0, small)
+    said = verify(0, small, "--baseline-only", signers=f"{KIM} {public()}")
     assert all(text in said for text in ("BASELINE ONLY", "(2 files) are not here and were NOT checked"))
     assert "UNCHANGED" not in said
-    assert "removed: index.html" in verify(1, small, "--complete")
+    for options in ((), ("--complete",)):
+        assert "NOT VERIFIED: INCOMPLETE" in verify(1, small, *options, signers=f"{KIM} {public()}")
+    assert "contradict" in verify(2, small, "--complete", "--baseline-only")
     shutil.copy(run / "index.html", small)
-    assert "check .gitignore" in verify(1, small)
+    assert "check .gitignore" in verify(1, small, "--baseline-only")
     (small / "index.html").unlink()
     rewrite(small / "figures.json", lambda it: it.replace(b"local", b"other"))
-    assert "changed: figures.json" in verify(1, small)
+    assert "changed: figures.json" in verify(1, small, "--baseline-only")
     (small / "figures.json").unlink()
-    assert "removed: figures.json" in verify(1, small)
+    assert "removed: figures.json" in verify(1, small, "--baseline-only")
 
 
 @pytest.mark.parametrize(

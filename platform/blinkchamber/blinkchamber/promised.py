@@ -23,11 +23,20 @@ def completed(facts: dict[str, Any]) -> dict[str, Any]:
     return facts | {"words": words | {"tested": f"Identity server: {_identity(facts)}. {_OUR_CHART}"}}
 
 
+def on_stand_in(facts: dict[str, Any]) -> bool:
+    """Return whether the stand-in served a run's logins, according to the values or to the server itself."""
+    return "ZITADEL" in (facts.get("stand_ins") or ()) or "stand-in" in _identity_version(facts)
+
+
+def _identity_version(facts: dict[str, Any]) -> str:
+    return str(versions.get("identity")) if isinstance(versions := facts.get("versions"), dict) else ""
+
+
 def _identity(facts: dict[str, Any]) -> str:
-    """Name the server that served a run's logins. It is the stand-in if the values or the server itself said so."""
-    told = str(versions.get("identity")) if isinstance(versions := facts.get("versions"), dict) else ""
-    if "ZITADEL" in facts["stand_ins"] or "stand-in" in told:
+    """Name the server that served a run's logins."""
+    if on_stand_in(facts):
         return "a stand-in, not ZITADEL"
+    told = _identity_version(facts)
     return told if told.startswith("ZITADEL") else "ZITADEL, version not told"
 
 

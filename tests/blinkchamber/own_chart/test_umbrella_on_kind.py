@@ -31,10 +31,10 @@ def test_the_example_gets_a_signed_report_within_fifteen_minutes(tmp_path):
     assert signed.returncode == 0, signed.stderr
 
     expected = [f"--expect={name}" for name in (*LEADERS, "conformance")]
-    verified = chaosblink("verify", folder, "--chart", CHART, *expected)
+    verified = chaosblink("verify", folder, "--any-signer", "--chart", CHART, *expected)
     assert verified.returncode == 0, verified.stdout + verified.stderr
     (other := tmp_path / "other.yaml").write_text("redis: {enabled: false}")
-    assert "OTHER VALUES" in chaosblink("verify", folder, "--chart", CHART, "-f", other).stdout
+    assert "OTHER VALUES" in chaosblink("verify", folder, "--any-signer", "--chart", CHART, "-f", other).stdout
     rows = json.loads((folder / "verdicts.json").read_text())
     assert {row["experiment"] for row in rows if "login" in row["promise"] and row["verdict"] == "pass"} >= {*LEADERS}
     assert re.search(r"cluster chart-\w+ removed", done.stdout)

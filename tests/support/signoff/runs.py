@@ -22,6 +22,13 @@ def call(code, *arguments):
     return " ".join(done.output.split())
 
 
+def trust(patch, signers, setting="gpg.ssh.allowedSignersFile", number=0):
+    """Make a file git's list of allowed signers, in place of the user's own; an empty name leaves git without one."""
+    patch.setenv("GIT_CONFIG_COUNT", str(number + 1))
+    patch.setenv(f"GIT_CONFIG_KEY_{number}", setting)
+    patch.setenv(f"GIT_CONFIG_VALUE_{number}", str(signers))
+
+
 def edit(file, change):
     content = json.loads(file.read_text())
     change(content)
@@ -52,7 +59,9 @@ def keys(tmp_path_factory):
     for name in ("own", "other"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", SIGNER, "-f", folder / name], check=True)
     (folder / "allowed").write_text(f"{SIGNER} {(folder / 'own.pub').read_text()}")
-    return folder
+    with pytest.MonkeyPatch.context() as patch:
+        trust(patch, folder / "allowed")
+        yield folder
 
 
 @pytest.fixture(scope="module")

@@ -1,0 +1,104 @@
+"""A comparison answers worse, not worse or cannot tell, and `run --baseline` gets the rounds that it needs."""
+
+from dataclasses import replace
+
+import pytest
+
+from chaosblink.report import circumstances, highest_load
+from chaosblink.report.earlier import Earlier
+from chaosblink.signoff import snapshot
+from tests.support.signoff.figures import SLOW, SOUND, run
+from tests.support.signoff.runs import call
+
+USUAL = [3400, 3300, 3500]
+
+
+def many(rounds):
+    """Return a run with as many varying times as the default experiments have; the first has these rounds."""
+    return run(rounds, *[(SOUND * 4)[: len(rounds)]] * 19)
+
+
+def stored(folder, figures):
+    folder.mkdir()
+    snapshot.write(folder / snapshot.FIGURES, figures)
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "code", "answer"),
+    [
+        (USUAL, [13_300, 13_100, 13_900], 1, "WORSE: kill/0"),
+        ([3400, 3300, 7000], [13_300, 7500, 13_900], 1, "WORSE: kill/0"),
+        (USUAL, [13_300, 3400, 13_900], 2, "(3 before, 3 now); repeat both runs with --rounds 6"),
+        ([1702, 1860, 1998], [3020, 3205, 3938], 2, "CANNOT TELL"),  # the extremes of nine sound kills of Vault
+        ([100, 110, 120], [900, 910, 920], 2, "CANNOT TELL"),
+        (USUAL, USUAL, 2, "CANNOT TELL"),
+        ([3400], [3400], 2, "CANNOT TELL"),
+        ([3400], [13_300], 2, "CANNOT TELL"),
+        (SOUND, USUAL, 2, "repeat the new run"),
+        (USUAL, SOUND[:3] + USUAL, 2, "repeat the old run"),
+        (SOUND, SOUND, 0, "NOT WORSE"),
+        (SLOW, SOUND, 0, "NOT WORSE"),
+        (SOUND, SLOW, 1, "WORSE: kill/0"),
+    ],
+)
+def test_compare_and_a_baseline_give_the_same_answer(tmp_path, old, new, code, answer):
+    folders = stored(tmp_path / "old", many(old)), stored(tmp_path / "new", many(new))
+    assert answer in call(code, "compare", *folders)
+    call(code % 2, "compare", *folders, "--few-rounds")
+    Earlier(many(old)).judge(folders[1], replace(many(new), wall="later"))
+    assert [each.code for each in circumstances.read(folders[1]).failures] == ([code] if code else [])
+
+
+def test_a_slower_machine_may_explain_a_doubled_time(tmp_path):
+    old, new = run(USUAL, USUAL), run([7400, 7300, 7500], USUAL, pace=2)
+    said = call(2, "compare", stored(tmp_path / "old", old), stored(tmp_path / "new", new), "--few-rounds")
+    assert "CANNOT TELL: kill/0: the machine explains the change" in said
+
+
+@pytest.mark.parametrize(("options", "codes"), [("{}", [2]), ('{"experiments": ["kill"]}', [])])
+def test_a_run_may_lack_an_experiment_of_its_baseline_only_if_it_names_its_own(tmp_path, options, codes):
+    new = run(SOUND)
+    more = {"pause/0": replace(new.figures["kill/0"], experiment="pause")}
+    old = replace(new, figures=new.figures | more, experiments=new.experiments | {"pause": new.experiments["kill"]})
+    (tmp_path / "run.json").write_text(f'{{"options": {options}}}')
+    Earlier(old).judge(tmp_path, new)
+    assert [each.code for each in circumstances.read(tmp_path).failures] == codes
+
+
+@pytest.mark.parametrize(("survived", "code"), [(80, 0), (70, 0), (20, 2)])
+def test_a_search_that_stopped_far_below_the_old_one_is_no_pass(tmp_path, monkeypatch, survived, code):
+    searches = iter(
+        highest_load.Search("kill", "A kill", 160, 2, True, [highest_load.Step(load, "pass", 3)], True)
+        for load in (80, survived)
+    )
+    monkeypatch.setattr(highest_load, "is_in", lambda _: True)
+    monkeypatch.setattr(highest_load, "read", lambda _: next(searches))
+    assert ("CANNOT TELL" if code else "NOT WORSE") in call(code, "compare", tmp_path, tmp_path)
+
+
+@pytest.fixture
+def started(tmp_path, monkeypatch):
+    """Start `run` against a baseline of so many rounds, and return its output and the rounds that it would run."""
+    asked = []
+    monkeypatch.setattr("chaosblink.runs.from_file.run", lambda _name, _file, options, *_: asked.append(options.rounds))
+    (tmp_path / "servers.yaml").touch()
+
+    def start(code, rounds, *options):
+        baseline = stored(tmp_path / "old", many((SOUND * 4)[:rounds]))
+        return call(code, "run", "--platform", tmp_path / "servers.yaml", "--baseline", baseline, *options), asked
+
+    return start
+
+
+@pytest.mark.parametrize(
+    ("old", "options", "new"),
+    [(6, [], 6), (20, [], 6), (4, [], 8), (2, ["--rounds=3"], 3), (2, ["--few-rounds"], None)],
+)
+def test_a_run_with_a_baseline_has_enough_rounds_unless_the_user_decides(started, old, options, new):
+    assert started(0, old, *options)[1] == [new]
+
+
+def test_a_baseline_with_too_few_rounds_is_refused_before_the_run(started):
+    said, asked = started(2, 2)
+    assert ("running the old version with --rounds 6" in said, asked) == (True, [])
