@@ -6,7 +6,7 @@ A stored run thus keeps its verdicts and its signature. The patterns match relea
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from chaosblink._traits import Traits
@@ -40,6 +40,22 @@ def implied(settings: RoundFacts) -> RoundFacts:
     """Return what `described` stood for in a platform file's rounds. The first of them had no toolkit."""
     older: RoundFacts = {"one_set": True, "under_load": False, "toolkit": "under_load" in settings}
     return older if settings.get("described") else {}
+
+
+def files_behind(verdicts: Sequence[Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, int]:
+    """Return the inventory of a run that has none: the files that its verdicts and its run.json show it to have had."""
+    evidence = [str(name) for each in verdicts if isinstance(each.get("evidence"), list) for name in each["evidence"]]
+    tests = sum(each.get("component") == "tests" for each in verdicts)
+    suites = sum(each.get("experiment") == "conformance" and each.get("promise") != "conformance" for each in verdicts)
+    has_rounds = any(name.endswith("/round.json") for name in evidence)
+    release = tuple(map(int, re.findall(r"\d+", str(facts.get("chaosblink")))[:2]))
+    counts = {
+        "tests.jsonl": tests,
+        "conformance.json": suites,
+        "promises.json": int(has_rounds and "format" in facts),
+        "circumstances.json": int(has_rounds and release >= (0, 3)),
+    }
+    return {name: int(name.endswith(".json")) for name in evidence} | {name: n for name, n in counts.items() if n}
 
 
 def omitted(promise: Mapping[str, Any]) -> dict[str, Any]:

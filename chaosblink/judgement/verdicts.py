@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from statistics import median
@@ -11,18 +12,19 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import ARRIVALS
-from chaosblink.judgement import _harm, attempts, not_timed, own_tests, unbegun
+from chaosblink.judgement import _harm, attempts, inventory, not_timed, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement._one_round import Allowed as Allowed
 from chaosblink.judgement._one_round import Checked, check_round
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import LOCUST_RATE
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, names
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
+from chaosblink.judgement.inventory import VERDICTS
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, read_run
+from chaosblink.judgement.recorded_run import PLAN, RUN, Run, RunExperiment, read_run
 
 Word = Judgement
 TIMING_REPEATS = 2
@@ -33,6 +35,8 @@ CONFORMANCE = "conformance.json"
 """The file in a run's folder with the verdicts of the platform's conformance suites."""
 OVERRULED = "verdicts-overruled.json"
 """In a run that is judged by other promises: the verdicts on its own that were not kept, and are now different."""
+WHOLE = "evidence-is-complete"
+"""The id of the unknown verdict on a run that has lost a file, or a part of one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +71,7 @@ class Verdict:
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
-    """Judge every promise in every planned experiment. A missing plan gets a verdict of its own.
+    """Judge every promise in every planned experiment. A missing plan, and lost files, get verdicts of their own.
 
     Pass `recorded` if `read_run` has already read the folder.
     """
@@ -75,6 +79,7 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     recorded = recorded or read_run(run)
     unplanned = recorded.problems.get(PLAN)
     verdicts = [_nothing("", "plan", f"{unplanned}: planned rounds may be missing")] if unplanned else []
+    verdicts += _lost_evidence(recorded)
     for experiment in recorded.experiments:
         verdicts += judge_experiment(recorded, experiment, known)
     verdicts += [*_conformance(run), *(_of_test(test, verdicts) for test in own_tests.read(run))]
@@ -84,6 +89,15 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     if not verdicts:
         verdicts.append(_nothing("", "plan", "the run holds no experiment"))
     return verdicts
+
+
+def _lost_evidence(run: Run) -> list[Verdict]:
+    """Return an unknown verdict if the run has lost files, because any of them may have held a failure."""
+    lost = [each for each in dict.fromkeys([run.problems.get(RUN), *inventory.lost(run.folder)]) if each]
+    if not lost:
+        return []
+    why = f"{names(lost)}; {inventory.REMEDY}"
+    return [replace(_nothing("", WHOLE, why), sentence="The run's folder has all its evidence")]
 
 
 def _of_test(test: own_tests.Result, promised: list[Verdict]) -> Verdict:
@@ -156,15 +170,34 @@ def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:
 
 def write_verdicts(run: Path, recorded: Run | None = None) -> list[Verdict]:
     """Judge a run and return the verdicts. Write them to `verdicts.json`, and keep a copy of the promises beside it."""
-    promise_file.keep(run)
-    verdicts = judge(run, recorded=recorded)
+    if not (run / promise_file.OWN).exists():
+        inventory.check(run, promise_file.OWN)
+        promise_file.keep(run)
+    verdicts, earlier = judge(run, recorded=recorded), _earlier_failures(run)
+    inventory.extend(run)
     if own := promise_file.replaced(run):
-        verdicts, overruled = _beside_own(verdicts, judge(run, own), own)
+        verdicts, overruled = _beside_own(verdicts, _with_failures(judge(run, own), earlier), own)
         _write(run / OVERRULED, overruled)
     else:
+        verdicts = _with_failures(verdicts, earlier)
         (run / OVERRULED).unlink(missing_ok=True)
-    _write(run / "verdicts.json", verdicts)
+    _write(run / VERDICTS, verdicts)
     return verdicts
+
+
+def _earlier_failures(run: Path) -> list[Verdict]:
+    """Return the stored verdicts that say that one of the run's own promises is broken."""
+    file = run / (OVERRULED if (run / OVERRULED).exists() else VERDICTS)
+    with suppress(TypeError):  # the recordings replace a damaged file
+        return [Verdict(**entry) for entry in inventory.stored_verdicts(file) if entry.get("verdict") == "fail"]
+    return []
+
+
+def _with_failures(verdicts: list[Verdict], earlier: list[Verdict]) -> list[Verdict]:
+    """Return the verdicts with each earlier failure that the recordings no longer show."""
+    failed = {(each.experiment, each.promise) for each in verdicts if each.verdict == "fail"}
+    gone = {key: each for each in earlier if (key := (each.experiment, each.promise)) not in failed}
+    return [*(gone.pop((each.experiment, each.promise), each) for each in verdicts), *gone.values()]
 
 
 def _beside_own(asked: list[Verdict], first: list[Verdict], own: list[Promise]) -> tuple[list[Verdict], list[Verdict]]:
@@ -186,7 +219,7 @@ def _write(file: Path, verdicts: list[Verdict]) -> None:
 
 def read_verdicts(run: Path) -> list[Verdict]:
     """Return the stored verdicts; FileNotFoundError if the run was not judged."""
-    return [Verdict(**entry) for entry in json.loads((run / "verdicts.json").read_text(encoding="utf-8"))]
+    return [Verdict(**entry) for entry in json.loads((run / VERDICTS).read_text(encoding="utf-8"))]
 
 
 def keeps(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
@@ -12,6 +12,7 @@ from typing import Literal
 import msgspec
 
 from chaosblink import text_files
+from chaosblink.judgement import inventory
 from chaosblink.report.known import Known
 from chaosblink.signoff import snapshot
 
@@ -43,7 +44,8 @@ class Circumstances:
 
 
 def read(run: Path) -> Circumstances:
-    """Return a run's circumstances; FileError if they are damaged."""
+    """Return a run's circumstances; FileError if they are damaged or lost."""
+    inventory.check(run, FILE)
     return snapshot.read(run / FILE, Circumstances) if (run / FILE).exists() else Circumstances()
 
 
@@ -73,6 +75,7 @@ def under_way(run: Path) -> Iterator[None]:
     """Count the run as failed until the block has ended well, so that not even a killed run can pass."""
     sentence = "The run comes to its end"
     fail(run, Failure(ENDS, sentence, "it was killed, or is still going on"))
+    inventory.replace(run)
     try:
         yield
     except KeyboardInterrupt:
@@ -81,4 +84,9 @@ def under_way(run: Path) -> Iterator[None]:
     except Exception:  # its text may hold a secret
         fail(run, Failure(ENDS, sentence, "it ended with an error, which the command has printed", 2))
         raise
-    clear(run, ENDS)
+    else:
+        clear(run, ENDS)
+    finally:
+        with suppress(OSError, text_files.FileError):  # it must not hide why the run has ended
+            (run / inventory.VERDICTS).unlink(missing_ok=True)  # a report during the run has seen unfinished rounds
+            inventory.replace(run)

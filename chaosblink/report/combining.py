@@ -15,8 +15,9 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import own_tests, promises
+from chaosblink.judgement import inventory, own_tests, promises
 from chaosblink.judgement.checkers.rounds import TIMELINE
+from chaosblink.judgement.inventory import VERDICTS
 from chaosblink.judgement.recorded_run import PLAN, RUN, SHARDS, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
 from chaosblink.report import circumstances, outcome
@@ -32,7 +33,6 @@ OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""
 SUITES = "conformance"
 """Stands for the conformance suites in a list of experiments."""
-VERDICTS = "verdicts.json"
 PLATFORM_OPTIONS = ("--target", "--context", "--name", "--platform")
 
 
@@ -88,6 +88,7 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
         own_tests._store(folder, tests)
     _join_circumstances(shards, folder)
+    inventory.replace(folder)
 
 
 def _worst_of_each_test(shards: Sequence[Shard]) -> list[dict[str, Any]]:
@@ -138,6 +139,7 @@ def _read(folder: Path) -> Shard:
     conformance = _verdicts(folder / CONFORMANCE)
     if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
         raise PlatformError(f"{folder} ended before it had a result; {step}")
+    inventory.check_whole(folder)
     return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
 
 

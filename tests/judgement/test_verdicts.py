@@ -55,6 +55,7 @@ def _plan(run: Path, rounds: list[int], **more: Any) -> None:
         for n in rounds
     ]
     (run / "plan.json").write_text(json.dumps({"seed": 1, "rounds": planned} | more))
+    (run / "run.json").write_text("{}")
 
 
 def _one(verdicts: list[Verdict], promise: str) -> Verdict:

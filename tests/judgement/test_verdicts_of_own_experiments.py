@@ -18,6 +18,7 @@ from tests.support.synthetic_scenarios import POSTGRESQL, SECOND
 
 
 def test_a_custom_experiment_must_keep_the_general_promises(tmp_path: Path) -> None:
+    (tmp_path / "run.json").write_text("{}")
     (tmp_path / "plan.json").write_text(
         json.dumps({"rounds": [{"experiment": "mine", "round": 1, "folder": "mine/round-01"}]})
     )

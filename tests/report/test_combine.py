@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from chaosblink.cli import main
+from chaosblink.judgement import inventory
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.signoff.files import digests
 from tests.support.synthetic_run import build
@@ -106,6 +107,7 @@ def test_a_missing_shard_fails_the_run(name: str) -> None:
 
 def test_an_interrupted_shard_fails_the_run_despite_its_stored_verdicts() -> None:
     shutil.rmtree(TWO / REDIS)
+    inventory.replace(TWO)
     assert chaosblink("combine", ONE, TWO, "--into", ALL).exit_code == 1
     assert words(ALL, REDIS) == {"unknown"}
 

@@ -39,6 +39,7 @@ def late(tmp_path_factory: pytest.TempPathFactory) -> Path:
     write_lines(timeline, samples)
     history = timeline.with_name("history.jsonl")  # the synthetic run's servers hold the refused writes
     history.write_text(history.read_text().replace('"outcome":"fail"', '"outcome":"unknown"'))
+    (run / "verdicts.json").unlink()  # a stored failure would stay
     publish(run)
     return run
 

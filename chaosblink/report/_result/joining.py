@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import text_files
+from chaosblink.judgement import inventory
 from chaosblink.judgement.recorded_run import PLAN, RUN, SHARDS, Run
 from chaosblink.report import combining
 from chaosblink.signoff.signature import check_unsigned
@@ -94,3 +95,4 @@ def _renumber(run: Path, taken: Counter[tuple[str, str]]) -> None:
             if file.exists():
                 text_files.write_text(file, json.dumps(moved(text_files.read_json(file)), indent=1))
     text_files.write_text(run / PLAN, json.dumps(plan | {"rounds": [*map(moved, plan["rounds"])]}, indent=1))
+    inventory.replace(run)

@@ -105,6 +105,7 @@ def test_an_expression_selects_what_is_zero_and_nothing_where_there_is_no_sample
 def run_with(folder: Path, text: str) -> Path:
     """A run folder without rounds, with conformance verdicts."""
     (folder / "plan.json").write_text('{"seed": null, "rounds": []}')
+    (folder / "run.json").write_text("{}")
     (folder / CONFORMANCE).write_text(text)
     return folder
 

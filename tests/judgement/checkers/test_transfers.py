@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers import transfers as checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.transfers import not_one_by_one
 from chaosblink.judgement.promises import load
-from chaosblink.judgement.verdicts import judge
+from chaosblink.judgement.verdicts import WHOLE, judge
 from tests.support.synthetic_history import T0, a_round
 from tests.support.synthetic_run import build
 from tests.support.synthetic_scenarios import SECOND
@@ -225,7 +225,7 @@ def test_a_run_folder_is_judged_by_its_transfers_unless_its_release_did_not_reco
     mine = [promise for promise in load() if promise.checker in ("transfers", "reads_in_order")]
 
     def verdicts() -> list[str]:
-        return [verdict.verdict for verdict in judge(run, mine) if verdict.promise != "none"]
+        return [verdict.verdict for verdict in judge(run, mine) if verdict.promise not in ("none", WHOLE)]
 
     assert verdicts() == ["pass", "pass"]
     *others, before, last = read_transfers(file)
