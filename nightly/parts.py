@@ -123,7 +123,8 @@ class Experiments(Part):
         """Return its options of `chaosblink run`. A gate also fixes the probers' pace, or times would not compare."""
         fixed = [f"--load={size.load}", f"--set=rates.pace={QUARTER}"] if self.is_gate else []
         where = ["--target=kind"] if self.on_kind else ["--target=local", f"--name={NAME}"]
-        return ["--strict", *where, *fixed, f"--set=vault.product={self.vault}"]
+        optional = [] if self.is_gate else ["--if-possible"]
+        return ["--strict", *optional, *where, *fixed, f"--set=vault.product={self.vault}"]
 
     def steps(self, size: Size, values: Sequence[str] = ()) -> list[Step]:
         rounds = size.rounds if self.is_gate else self.rounds

@@ -22,7 +22,7 @@ SUBJECTS = {
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context", "--subject"),
-    "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known", "--deletes-data"),
+    "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known", "--deletes-data", "--if-possible"),
     "Earlier runs": ("--gate", "--baseline", "--few-rounds", "--history"),
     "For your tests": ("--result",),
 }

@@ -19,6 +19,8 @@ SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
 CHART, IMAGES = "chart", "images"
 """The keys of run.json with the user's chart that the run installed, and with the digests of each image that ran."""
+ASKED_FOR = "asked_for"
+"""The key of run.json's `options` with the experiments that the user named, and without which the run cannot pass."""
 WORDS = "words"
 """The key of run.json with the report's wording for the `platform`, `load`, `stand_ins` and what was `tested`."""
 

@@ -60,8 +60,11 @@ def read_shards(folders: Sequence[Path]) -> list[Shard]:
 
 
 def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
-    """Return the expected experiments that no shard knows of."""
-    known = {each.name for shard in shards for each in shard.run.experiments}
+    """Return the expected experiments that no shard has run, unless `--if-possible` or a slow machine explains that."""
+    known = {name for shard in shards for name in shard.ran}
+    for run in (shard.run for shard in shards):
+        if (run.facts.get("options") or {}).get("if_possible") or run.plan.get(STOPPED):
+            known |= {each.name for each in run.experiments}
     known |= {SUITES for shard in shards if shard.conformance}
     return [name for name in dict.fromkeys(expected) if name not in known]
 
@@ -205,7 +208,7 @@ def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
     for name in absent:
         command = shlex.join(["chaosblink", "run", name, *where])
         rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
-    ran = {name for shard in shards for name in shard.ran}
+    ran = {*absent, *(name for shard in shards for name in shard.ran)}
     left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
     stopped = next(({STOPPED: why} for shard in shards if (why := shard.run.plan.get(STOPPED))), {})
     return {"seed": None, "rounds": rounds, "not_run": left_out, **stopped}

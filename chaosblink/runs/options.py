@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data")
+JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data", "if_possible")
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
@@ -35,6 +35,12 @@ class Options:
     find_load: bool = _option(False, "--find-load", "Search for the highest load that survives one experiment.")
     known: str | None = _option(None, "--known", "A YAML list of known failures, which pass until their dates.")
     deletes_data: bool = _option(False, "--deletes-data", "Accept that most existing data is deleted meanwhile.")
+    if_possible: bool = _option(False, "--if-possible", "Leave out named experiments that cannot run here.")
+
+    @property
+    def needs_all(self) -> bool:
+        """Whether the run cannot pass without every chosen experiment, because the user has named them."""
+        return bool(self.experiments or self.storm) and not self.if_possible
 
     def settled(self) -> Options:
         """Return the same options with a seed, and with the known failures themselves in place of their file."""

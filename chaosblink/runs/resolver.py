@@ -86,7 +86,7 @@ def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow
     """
     described = _by_file(chosen, target.parts).possible
     refused = _reasons(described, lambda each: refusals.on(each, target))
-    if refused and (options.experiments or len(refused) == len(described)):
+    if refused and (options.needs_all or len(refused) == len(described)):
         name, why = next(iter(refused.items()))
         raise PlatformError(f"{name} cannot be run: {why}{f' {allow_options}' if '--also' in why else ''}")
 

@@ -16,7 +16,7 @@ from chaosblink.clients.locust import USERS
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import attempts, own_tests, promises, reruns, verdicts
-from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.recorded_run import ASKED_FOR, read_run
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.report import circumstances, highest_load, known, summary
@@ -213,9 +213,12 @@ class Session:
         """The experiment that found the platform unwell before its fault. Later experiments are not started."""
         self._seed = options.seed
         facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
-        facts |= {name: True for name in ("confirm", "slow_machine", "deletes_data") if getattr(options, name)}
+        facts |= {
+            name: True for name in ("confirm", "slow_machine", "deletes_data", "if_possible") if getattr(options, name)
+        }
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
+        facts |= {ASKED_FOR: [*self._chosen]} if options.needs_all else {}
         facts["experiments"] = [each.name for each in possible]
         loses_a_node = any(each.takes_a_node for each in possible)
         self._rates = _rates(target, folder, progress, options.load, loses_a_node) if possible else rates.Rates()

@@ -116,6 +116,8 @@ def test_an_interrupted_shard_fails_the_run_despite_its_stored_verdicts() -> Non
 def test_an_experiment_is_not_run_only_if_no_shard_ran_it() -> None:
     change(ONE / "plan.json", not_run={REDIS: "redis is not deployed", "node-kill": "needs a cluster"})
     change(TWO / "plan.json", not_run={"node-kill": "needs a cluster"})
+    assert chaosblink("combine", ONE, TWO, "--into", "strict", "--expect", "node-kill").exit_code == 1
+    change(TWO / "run.json", options={"if_possible": True})
     assert chaosblink("combine", ONE, TWO, "--into", ALL, "--expect", "node-kill").exit_code == 0
     assert stored(ALL / "plan.json")["not_run"] == {"node-kill": "needs a cluster"}
 

@@ -98,8 +98,9 @@ def key(tmp_path_factory):
     return file
 
 
-def judged(recorded, chosen, _promises):
-    words, ms = json.loads((recorded.folder / chosen.name / "found.json").read_text())
+def judged(recorded, chosen, *_):
+    left_out = dict.fromkeys((TIME, DATA, FAULT), "not run"), 0
+    words, ms = left_out if chosen.not_run else json.loads((recorded.folder / chosen.name / "found.json").read_text())
     measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6, "too_small": "too_small" in words}
     blank = verdicts.Verdict(chosen.name, "", "", "redis", 500, None, "ms", measured, "pass", "as seen", [], "")
     return [replace(blank, promise=each, verdict=words.get(each, "pass")) for each in (TIME, DATA, FAULT)]
@@ -120,7 +121,7 @@ def ran(tmp_path, monkeypatch, key):
     vars(target).update(cannot=lambda _: "", instances=lambda name: [name])
     every = run.plugins.every
 
-    def ran(case, name="run", chosen=KILL, baseline=None, ms=1000):
+    def ran(case, name="run", chosen=KILL, baseline=None, ms=1000, also=()):
         def rounds(_target, folder, its, due, *_):
             (folder / due[0].folder).mkdir(parents=True)
             run.write_round(folder, due[0], its)
@@ -144,7 +145,8 @@ def ran(tmp_path, monkeypatch, key):
         @clear_errors
         def command():
             options = replace(case.options, rounds=1).settled()
-            raise SystemExit(run.on(target, [experiment.find(chosen)], options, print, Earlier(baseline)))
+            found = [*map(experiment.find, (chosen, *also))]
+            raise SystemExit(run.on(target, found, options, print, Earlier(baseline)))
 
         monkeypatch.setattr(run, "run_rounds", rounds)
         monkeypatch.setattr(run.plugins, "every", lambda group: {"own": suite} if group == "suites" else every(group))
@@ -203,6 +205,18 @@ def test_one_shard_excuses_no_other(ran, options):
     ran(CASES["late"], "other", OTHER)
     assert chaosblink("combine", "run", "other", "--into", "all").exit_code == 1
     assert f"{OTHER}/{TIME}" in decide(Path("all")).failing
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        Case(2, "UNKNOWN", "the experiment node-kill is run", options=Options((KILL, "node-kill"))),
+        Case(0, "KEPT", "1 fault not run", options=Options((KILL, "node-kill"), if_possible=True), signs=True),
+        Case(0, "KEPT", "1 fault not run", options=Options(everything=True), signs=True),
+    ],
+)
+def test_an_experiment_that_cannot_run_is_no_pass_if_it_was_named(ran, key, case):
+    check_all(ran(case, also=["node-kill"]), case, key)
 
 
 def test_a_confirming_run_says_that_the_first_one_failed(ran, tmp_path):

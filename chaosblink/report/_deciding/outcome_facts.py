@@ -16,8 +16,8 @@ from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.recorded_run import Run, read_run
-from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED
+from chaosblink.judgement.recorded_run import ASKED_FOR, Run, read_run
+from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED, STOPPED
 from chaosblink.report import circumstances
 from chaosblink.report._deciding import known_failures
 from chaosblink.report.circumstances import ENDS, Circumstances, Failure
@@ -97,7 +97,7 @@ def read(folder: Path, verdicts: list[Row] | None = None) -> Facts:
     return Facts(
         verdicts=verdicts,
         missing=missing,
-        failures=[*stored.failures, *known_failures.expired(stored.known, day)],
+        failures=[*stored.failures, *_not_run(run), *known_failures.expired(stored.known, day)],
         options=run.facts.get("options") or {},
         left_out=run.plan.get("not_run") or {},
         day=day,
@@ -110,6 +110,17 @@ def read(folder: Path, verdicts: list[Row] | None = None) -> Facts:
         known=known_failures.match([*verdicts, *overruled], entries, checkers),
         passed_again=passed_again,
     )
+
+
+def _not_run(run: Run) -> list[Failure]:
+    """Return a failure for each experiment that the user named, and that the platform could not run."""
+    asked = () if run.plan.get(STOPPED) else (run.facts.get("options") or {}).get(ASKED_FOR, ())
+    step = "leave it out, or add --if-possible"
+    return [
+        Failure(f"{each.name}-is-run", f"The experiment {each.name} is run", f"{each.not_run}; {step}", code=2)
+        for each in run.experiments
+        if each.not_run and each.name in asked
+    ]
 
 
 def _day(run: Run) -> date:

@@ -60,7 +60,12 @@ def run(
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
         return brought_back(code, folders, earlier)
-    if options.experiments and not names.in_pod() and (refused := resolver.in_place("local", chosen)):
+    if (
+        options.experiments
+        and options.needs_all
+        and not names.in_pod()
+        and (refused := resolver.in_place("local", chosen))
+    ):
         first, why = next(iter(refused.items()))
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
     with at_hand(name, overrides, keep, progress) as target:
