@@ -86,7 +86,7 @@ def _withdraw(folder: Path | str | None) -> None:
     metavar="FOLDER",
     help="For your servers: the folder for the results [default: a new one in reports/conformance].",
 )
-@click.option("--strict", is_flag=True, help="For your servers: also fail if a rule could not be checked.")
+@click.option("--strict", is_flag=True, help="For your servers or a chart: exit with 1, not 2, if INCONCLUSIVE.")
 @verbose_option
 def conformance(
     name: str,
@@ -100,7 +100,7 @@ def conformance(
 
     Each finding says what will happen, how to fix it, and which experiment proves it.
     With --chart or --manifests, it needs no cluster, and also says whether the release will start.
-    Exit code 0 when no rule is broken, 1 when one is or a server does not answer, 2 when a cluster could not be read.
+    Exit code 0 for READY or CLEAN, 1 if a rule is broken or a server does not answer, 2 if it cannot tell.
     """
     reads_files = any(of_chart.values())
     if not platforms and not addresses and not reads_files:
@@ -164,7 +164,9 @@ def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
         for found in _from_address.clusters(source):
             named = replace(unread, cluster=found.name or shown)
             try:
-                yield _judged(name, None, _from_address.parts_of(found), found.variables, named)
+                judged = _judged(name, None, _from_address.parts_of(found), found.variables, named)
+                lone = _from_address.lone_server(source, found)
+                yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
             except PlatformError as error:
                 yield replace(named, error=str(error))
             unread = replace(unread, began=_now())

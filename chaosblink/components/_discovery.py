@@ -10,7 +10,7 @@ import ipaddress
 import re
 import ssl
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib.util import find_spec
@@ -169,8 +169,23 @@ def _addresses(host: str) -> set[str]:
 
 def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
     """Return whether an address is a member's own, and so no proxy's. Another name for it may follow the leader."""
-    there = _addresses(host) if host == "localhost" else {host}
-    return any(port == each.port and there & {each.host, *_addresses(each.host)} for each in members)
+
+    def is_its(member: Member) -> bool:
+        is_named = host == "localhost" or member.name in (host, host.partition(".")[0])
+        return bool((_addresses(host) if is_named else {host}) & {member.host, *_addresses(member.host)})
+
+    return any(port == each.port and is_its(each) for each in members)
+
+
+def is_own_address(server: Instance, host: str, port: int) -> bool:
+    """Return whether an address always leads to this one server."""
+    called = (server.name, *server.known_as.split(","))
+    return is_a_member(host, port, [Member(name, server.address, server.port) for name in called])
+
+
+def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
+    """Return whether a service has no other address than this server's own."""
+    return bool(entrances) and all(is_own_address(server, *each) for each in entrances)
 
 
 def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:

@@ -16,6 +16,7 @@ from chaosblink.components._members import members_rule
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.questions import PATIENCE_S, Answer
 from chaosblink.components.rules import (
+    Assumed,
     Finding,
     Found,
     NotApplicable,
@@ -102,12 +103,12 @@ def apply_rules(
 
 
 def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
-    """Make a result part of its store's forecast, or note that the store has none."""
+    """Make a result part of its store's forecast. A store has one if it has a leader, or a rule names a successor."""
     if (store := components.store_for(result.component)) in followed:
         return replace(result, store=store)
-    if result.rule == f"{store}-in-service":
-        return replace(result, unexamined=(f"which server of {store} takes over",))
-    return result
+    if result.rule == f"{result.component}-in-service":
+        result = replace(result, unexamined=(f"which server of {store} takes over",))
+    return replace(result, store=store) if components.KNOWN[store].leading else result
 
 
 def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
@@ -172,7 +173,8 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...], off: Mapping[
         has_gaps=bool(gaps),
         leaders=tuple(one.name for servers in sets for one in servers.leaders if not servers.is_endpoint),
         successors=tuple(each for each in said if isinstance(each, Successor) and each.names),
-        unexamined=(*dict.fromkeys(each.what for each in said if isinstance(each, Unexamined)), *waived),
+        unexamined=(*dict.fromkeys(each.what for each in said if type(each) is Unexamined), *waived),
+        assumed=tuple(dict.fromkeys(each.what for each in said if isinstance(each, Assumed))),
         not_understood=tuple(strange.values()),
     )
 

@@ -48,6 +48,13 @@ class Unexamined(NamedTuple):
     what: str
 
 
+class Assumed(Unexamined):
+    """A condition for the failover that no reading shows, such as `the proxy follows a new leader`.
+
+    The answer names it. If a rule without a step is also broken, the answer names no successor.
+    """
+
+
 class NotUnderstood(NamedTuple):
     """A setting or state that differs from its default, and that is neither judged nor known to be harmless.
 
@@ -97,7 +104,7 @@ class Rule:
     experiment: str
     check: Callable[[Servers], Found]
     step: Step | None = None
-    """A store that has a rule for CHOOSE is READY only if a rule yields its `Successor`."""
+    """A store with a leader is READY only if a rule for CHOOSE yields its `Successor`."""
 
     @property
     def component(self) -> str:

@@ -67,7 +67,7 @@ class RuleResult:
     """What the rule saw that a failover must keep, such as a replication slot."""
     step: Step | None = None
     store: str = ""
-    """The store whose forecast this result is part of; empty if no rule names a successor for that store."""
+    """The store whose forecast this result is part of; empty if that store has no leader."""
     blocks: bool = False
     """Whether a finding stops the rule's step in the next failover."""
     has_gaps: bool = False
@@ -80,6 +80,8 @@ class RuleResult:
     """Each thing that is wrong, if the rule fails; `why` joins them."""
     not_understood: tuple[str, ...] = field(default=(), compare=False)
     """The settings and states that no rule judges. With one, the status is at best NOT_CHECKED."""
+    assumed: tuple[str, ...] = field(default=(), compare=False)
+    """The conditions for the failover that no reading shows."""
 
     @property
     def is_vital(self) -> bool:

@@ -1,4 +1,4 @@
-"""The answer of `chaosblink conformance` for a chart or manifests. It is never READY, because nothing has run."""
+"""The answer of `chaosblink conformance` for a chart or manifests. At best it is CLEAN, because nothing has run."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from typing import NamedTuple
 
 import click
 
-from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report._readiness import COLOURS, Readiness, _wrapped, printable
 from chaosblink.report.verdict_view import counted
 from chaosblink.terminal import is_verbose
 
 START, FAIL_OVER, VALUES = "Will it start?", "Will it fail over, and lose nothing?", "Do my values do anything?"
+CLEAN = "CLEAN"
 _ANSWERS = {
     START: "It will not start.",
     FAIL_OVER: "A failure can stop it, or lose data.",
@@ -47,7 +48,12 @@ class ChartReading(Readiness):
 
     @property
     def status(self) -> str:
-        return next((status for status in (FAIL, UNKNOWN) if self._with(status)), NOT_CHECKED)
+        worst = next((status for status in (FAIL, UNKNOWN, NOT_CHECKED) if self._with(status)), None)
+        return worst or (NOT_CHECKED if self._unshown() else PASS)
+
+    @property
+    def verdict(self) -> str:
+        return CLEAN if self.status == PASS else super().verdict
 
     @property
     def obstacles(self) -> list[RuleResult]:
@@ -63,12 +69,12 @@ class ChartReading(Readiness):
         if broken := {each.question for each in self._with(FAIL)}:
             return " ".join(answer for question, answer in _ANSWERS.items() if question in broken)
         if self._with(UNKNOWN) or self._with(NOT_CHECKED):
-            return "A part of it could not be read, and may hold an obstacle. Only a real kill proves a failover."
-        where = " in the parts that it examined" if self.unexamined else ""
-        if not self.servers:
-            return f"Reading found no obstacle to starting{where}, and no server whose failover BlinkChaos knows."
+            found = "A part of it could not be read, and may hold an obstacle."
+        else:
+            where = " in the parts that it examined" if self.unexamined else ""
+            found = " ".join(self._unshown().values()) or f"Reading found no obstacle{where}."
         command = f"{self.test_run} {self.proof}".strip()
-        return f"Reading found no obstacle{where}. Only a real kill proves a failover: `{command}`."
+        return f"{found} Only a real kill proves a failover: `{command}`."
 
     def text(self) -> str:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
@@ -84,6 +90,13 @@ class ChartReading(Readiness):
 
     def stored(self) -> dict[str, object]:
         return super().stored() | {"expected": self.expected}
+
+    def _unshown(self) -> dict[str, str]:
+        if not self.servers:
+            return {"chart": "Reading found no server that BlinkChaos knows, so it cannot tell."}
+        if all(each.status == OFF for each in self.results if each.question == FAIL_OVER):
+            return {"chart": "No rule about a failover was applied."}
+        return {}
 
     def _finding(self, result: RuleResult) -> str:
         shown = result.findings if is_verbose() else result.findings[:_MOST_SHOWN]

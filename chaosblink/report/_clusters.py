@@ -51,7 +51,9 @@ class Clusters:
 
     @property
     def exit_code(self) -> int:
-        return max(each.exit_code for each in self.every)
+        """1 if any cluster has failed, even if another cannot be judged."""
+        codes = {each.exit_code for each in self.every}
+        return 1 if 1 in codes else max(codes)
 
     @property
     def counts(self) -> str:
@@ -102,7 +104,7 @@ class Clusters:
         failed = gauge("rule_failed", "1 if the rule is broken, or its question has failed.", "rule")
         for each in sorted(self.every, key=lambda one: (one.exit_code, one.status != PASS)):  # the worst twin counts
             labels = printable(each.cluster), printable(each.source)
-            ready.labels(*labels).set(each.status == PASS)
+            ready.labels(*labels).set(each.verdict == VERDICTS[PASS])
             code.labels(*labels).set(each.exit_code)
             began.labels(*labels).set(int(each.began.timestamp()))
             for result in (one for one in each.results if one.status in (PASS, FAIL, UNKNOWN)):

@@ -9,7 +9,7 @@ import textwrap
 import xml.etree.ElementTree as ElementTree
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import click
 import msgspec
@@ -73,7 +73,8 @@ class Readiness:
     @property
     def unexamined(self) -> list[str]:
         off = [f"the rule {each.rule}, which is turned off" for each in self._with(OFF) if each.is_vital]
-        return [*dict.fromkeys(what for each in self.results for what in each.unexamined), *off]
+        assumed = (f"whether {what}" for each in self.results for what in each.assumed)
+        return [*dict.fromkeys([*assumed, *(what for each in self.results for what in each.unexamined)]), *off]
 
     @property
     def not_understood(self) -> list[str]:
@@ -85,7 +86,13 @@ class Readiness:
 
     @property
     def exit_code(self) -> int:
-        return 2 if self.error else int(any(map(self._fails, self.results)) or bool(self._without_successor()))
+        if self.error:
+            return 2
+        if self._with(FAIL) or self._with(UNKNOWN):
+            return 1
+        if self._with(NOT_CHECKED) or self._unshown():
+            return 1 if self.strict else 2
+        return 0
 
     @property
     def counts(self) -> str:
@@ -94,6 +101,11 @@ class Readiness:
         found = Counter(each.status for each in self.results)
         others = "".join(f", {found[status]} {word}" for status, word in COUNTED.items() if found[status])
         return f"{found[PASS]} of {len(self.results)} rules hold{others}"
+
+    def assuming(self, what: str) -> Readiness:
+        """Return it with one more condition for each successor that it names."""
+        results = [replace(one, assumed=(*one.assumed, what)) if one.successors else one for one in self.results]
+        return replace(self, results=results)
 
     def text(self) -> str:
         """Return the answer, the verdict, each finding, and the rules without an answer."""
@@ -127,17 +139,13 @@ class Readiness:
     def _with(self, status: str) -> list[RuleResult]:
         return [each for each in self.results if each.status == status]
 
-    def _fails(self, result: RuleResult) -> bool:
-        return result.status in (FAIL, UNKNOWN) or (result.status == NOT_CHECKED and self.strict)
-
-    def _without_successor(self) -> list[Forecast]:
-        """Return the forecasts that fail a strict command although none of their rules does."""
-        if not self.strict:
-            return []
-        failed = {each.store for each in self.results if self._fails(each)}
-        return [
-            each for each in self.forecasts if each.outcome != WORKS and not (each.is_waived or each.store in failed)
-        ]
+    def _unshown(self) -> dict[str, str]:
+        """Return why there is no pass although no rule objects, by store."""
+        if not self.error and all(each.status == OFF for each in self.results):
+            return {"cluster": "No rule was applied."}
+        objecting = {each.store for each in self.results if each.status not in (PASS, OFF)}
+        open_ones = (each for each in self.forecasts if each.outcome != WORKS and not each.is_waived)
+        return {each.store: each.answer for each in open_ones if each.store not in objecting}
 
     def _finding(self, result: RuleResult) -> str:
         lines = [f"✗ {result.rule}: {result.why}", f"  Effect: {result.effect}", f"  Fix: {result.fix}"]
@@ -169,14 +177,14 @@ class Readiness:
         for each in self.results:
             time, line = f"{self.seconds / len(self.results):.3f}", _plain(f"{each.status}: {each.line()}")
             case = ElementTree.SubElement(suite, "testcase", classname=each.component, name=each.rule, time=time)
-            if self._fails(each):
+            if each.status not in (PASS, OFF):
                 proof = _plain(f"\n{self._proof(each)}") if each.status == FAIL else ""
                 ElementTree.SubElement(case, "failure", type=each.status, message=line).text = line + proof
-            elif each.status != PASS:
+            elif each.status == OFF:
                 ElementTree.SubElement(case, "skipped", message=line).text = line
-        for forecast in self._without_successor():
-            case = ElementTree.SubElement(suite, "testcase", classname=forecast.store, name="successor", time="0")
-            ElementTree.SubElement(case, "failure", type=UNKNOWN, message=_plain(forecast.answer))
+        for store, why in self._unshown().items():
+            case = ElementTree.SubElement(suite, "testcase", classname=store, name="successor", time="0")
+            ElementTree.SubElement(case, "failure", type=UNKNOWN, message=_plain(why))
         for case in suite.iter("testcase") if among_others else ():
             case.set("classname", f"{printable(self.title)}.{case.get('classname')}")
         return suite

@@ -67,7 +67,7 @@ def ask(folder, content):
     """Return the command's output and its JSON."""
     words = [CHAOSBLINK, "conformance", "--platform", written(folder, content), "--output", folder / "answer"]
     done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=300)
-    assert done.returncode in (0, 1), done.stderr
+    assert (folder / "answer/conformance.json").exists(), done.stderr
     return done.stdout, json.loads((folder / "answer/conformance.json").read_text())
 
 

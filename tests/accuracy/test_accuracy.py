@@ -7,7 +7,7 @@ from tests.support.servers.outcome import Outcome
 
 LIMITS = {
     "Patroni 4: restore_command hangs on a stalled archive": harness.NOT_KNOWN,
-    "Vault: only the leader can create the audit log": harness.WRONG_ANSWER,
+    "Vault: only the leader can create the audit log": harness.NOT_KNOWN,
 }
 """The misses that docs/reference/rules.md names. The output names both subjects."""
 

@@ -29,9 +29,9 @@ WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether 
     ("results", "answer", "verdict", "code"),
     [
         ([NAMED], WORKS, "READY", 0),
-        ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 0),
-        ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 0),
-        ([NAMED, result(NOT_CHECKED, Step.REJOIN)], WORKS, "INCONCLUSIVE", 0),
+        ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 2),
+        ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 2),
+        ([NAMED, result(NOT_CHECKED, Step.REJOIN)], WORKS, "INCONCLUSIVE", 2),
         ([NAMED, result(OFF, Step.NOTICE)], f"{WORKS}. Turned off: db-rule", "READY", 0),
         ([NAMED, result(OFF, Step.REJOIN)], WORKS, "READY", 0),
         ([result(PASS), result(OFF, Step.CHOOSE)], NOT_KNOWN, "INCONCLUSIVE", 0),
@@ -40,9 +40,19 @@ WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether 
         ([NAMED, result(FAIL, Step.NOTICE, has_gaps=True)], NOT_KNOWN, "NOT READY", 1),
         ([NAMED, result(FAIL, Step.COMMIT, blocks=True)], "db2 takes over, but it hurts", "NOT READY", 1),
         ([NAMED, result(FAIL, question=LOSS)], "db2 takes over and may lose writes", "NOT READY", 1),
+        ([NAMED, result(NOT_CHECKED, question=LOSS)], "db2 takes over and may lose writes", "INCONCLUSIVE", 2),
+        ([NAMED, result(OFF, question=LOSS)], "db2 takes over and may lose writes", "READY", 0),
+        (
+            [NAMED, result(PASS, Step.REACH, assumed=("it follows",))],
+            f"{WORKS}. This assumes that it follows",
+            "READY",
+            0,
+        ),
+        ([NAMED, result(FAIL, assumed=("it logs",))], f"{NOT_KNOWN}. That depends on whether it logs", "NOT READY", 1),
     ],
 )
-def test_the_answer_comes_first(results, answer, verdict, code, tmp_path):
+def test_the_answer_comes_first(results, answer, verdict, code, tmp_path, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "200")
     found, answer = readiness(*results), f"If db1 dies, {answer}."
     assert (found.text().splitlines()[0], found.verdict, found.exit_code) == (answer, verdict, code)
     assert answer in Clusters([found]).write(tmp_path).read_text()
@@ -52,10 +62,23 @@ def test_the_answer_comes_first(results, answer, verdict, code, tmp_path):
 
 @pytest.mark.parametrize(("status", "code"), [(PASS, 1), (NOT_CHECKED, 1), (OFF, 0)])
 def test_strict_needs_a_successor_unless_that_rule_is_off(status, code):
-    assert replace(readiness(result(status, Step.CHOOSE)), strict=True).exit_code == code
+    assert replace(readiness(result(PASS), result(status, Step.CHOOSE)), strict=True).exit_code == code
 
 
-def test_a_plug_ins_store_needs_no_successor():
+@pytest.mark.parametrize("results", [[], [result(OFF, Step.CHOOSE)]], ids=["no rule", "all off"])
+def test_no_pass_without_a_rule_that_holds(results, tmp_path):
+    found = readiness(*results)
+    Clusters([found]).write(tmp_path)
+    assert (found.verdict, found.exit_code) == ("INCONCLUSIVE", 2)
+    assert "<failure" in (tmp_path / "junit.xml").read_text()
+
+
+def test_a_broken_cluster_outweighs_one_that_cannot_be_judged():
+    ready, broken, unchecked = (readiness(NAMED, result(status)) for status in (PASS, FAIL, NOT_CHECKED))
+    assert (Clusters([ready, unchecked]).exit_code, Clusters([unchecked, broken]).exit_code) == (2, 1)
+
+
+def test_a_store_without_a_leader_needs_no_successor():
     found = readiness(result(PASS, store="", unexamined=("its failover",)))
     assert (found.verdict, found.exit_code) == ("READY", 0)
     assert "Not examined: its failover" in found.text()

@@ -42,7 +42,7 @@ def test_only_an_unknown_setting_off_its_default_is_named():
 
 def test_it_makes_the_verdict_inconclusive(tmp_path):
     found, named = readiness(*HOOK), "hook on db1, db2 (it may refuse)"
-    assert (readiness().verdict, found.verdict, found.exit_code) == ("READY", "INCONCLUSIVE", 0)
+    assert (readiness().verdict, found.verdict, found.exit_code) == ("READY", "INCONCLUSIVE", 2)
     assert "`rules_off: {db-understood/hook: REASON}`" in found.text()
     for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
         assert named in text

@@ -55,5 +55,5 @@ class Rules:
         done = CliRunner().invoke(main, words, catch_exceptions=False)
         print(done.output)
         assert done.exit_code == code
-        rules = json.loads(stored.read_text())["rules"] if code < 2 else []
+        rules = json.loads(stored.read_text())["rules"] if stored.exists() else []
         return " ".join(done.output.split()), {each["rule"]: each for each in rules}

@@ -17,8 +17,18 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
-_OTHER_STORES = "(?i)pgcluster|stackgres|kubeblocks|mysql|mariadb|mongodb|innodb|xtradb|crdb|dragonfly|etcd|keycloak"
-"""Names of databases and their operators, besides the products' own words."""
+_OTHER_STORES = "(?i)mysql|mariadb|mongo|xtradb|cockroach|cassandra|dragonfly|etcd|consul|zookeeper"
+"""Names in the images of databases that no rule judges."""
+_RUNS_NO_SERVERS = re.compile(
+    r"(.+\.)?("
+    r"cert-manager\.io|external-secrets\.io|secrets\.hashicorp\.com|bitnami\.com"  # certificates and secrets
+    r"|istio\.io|linkerd\.io|cilium\.io|projectcalico\.org|traefik\.io|containo\.us|konghq\.com"  # networks
+    r"|projectcontour\.io|envoyproxy\.io|nginx\.org|openshift\.io|gke\.io|cloud\.google\.com|elbv2\.k8s\.aws"
+    r"|keda\.sh|kyverno\.io|gatekeeper\.sh|velero\.io"  # scaling, policies and backups
+    r"|integreatly\.org|victoriametrics\.com|opentelemetry\.io|monitoring\.googleapis\.com"  # monitoring
+    r")"
+)
+"""The API groups of operators that create no database. Any other operator may."""
 
 
 def _redundant(release: Subject) -> list[Workload]:
@@ -35,19 +45,15 @@ def _redundant(release: Subject) -> list[Workload]:
     fix="test it on a cluster, and turn this rule off",
 )
 def stores(release: Subject) -> Found:
-    for one in (one for one in release.foreign if _is_a_store(one, [*release.words.values(), _OTHER_STORES])):
+    for one in (one for one in release.foreign if not _RUNS_NO_SERVERS.fullmatch(one.group)):
         yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
-    if names := [one.object.name for one in unknown if one.object.kind == "StatefulSet"]:
+    stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
+    for pods in stateful:
+        if any(re.search(_OTHER_STORES, text(box.spec, "image")) for box in pods.containers):
+            yield Unknown(f"{pods} runs a database that BlinkChaos does not know")
+    if names := [one.object.name for one in stateful]:
         yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
-
-
-def _is_a_store(one: Object, patterns: list[str]) -> bool:
-    """Return whether an operator's object stands for a database's servers, and not for a user or a backup."""
-    is_group = one.kind.endswith(("Cluster", "Failover", "Replication", "Community"))
-    is_one_word = re.fullmatch("[A-Za-z][a-z]*(DB|SQL)?", one.kind)
-    name = f"{one.kind} {one.group}" if is_group else one.kind if is_one_word else ""
-    return any(re.search(pattern, name) for pattern in patterns)
 
 
 @rule(

@@ -9,10 +9,10 @@ from dataclasses import replace
 import yaml
 
 from chaosblink import components, plugins
-from chaosblink.components._discovery import Cluster, Product, product_of
+from chaosblink.components._discovery import Cluster, Member, Product, is_a_member, product_of
 from chaosblink.components.entry import Entry, Url
 from chaosblink.environment import CALLERS
-from chaosblink.instances import PlatformError, authority
+from chaosblink.instances import PlatformError, authority, entrances
 from chaosblink.platforms import platform_file, urls
 from chaosblink.report._readiness import printable
 
@@ -70,6 +70,14 @@ def _is_the_same(one: Cluster, other: Cluster) -> bool:
 def _addresses(cluster: Cluster) -> set[str]:
     store = next(iter(cluster.content.values()))
     return set((store.get("machines") or store.get("processes", {})).values())
+
+
+def lone_server(address: str, cluster: Cluster) -> str:
+    """Return an address's host and port if those are one member's own, and so no way to survive its failure."""
+    listed = (entry.get("machines") or entry.get("processes", {}) for entry in cluster.content.values())
+    members = [Member(name, *entrances(place)[0]) for each in listed for name, place in each.items()]
+    hosts = _readings(address)[0][1].hosts
+    return authority(*hosts[0]) if len(hosts) == 1 and is_a_member(*hosts[0], members) else ""
 
 
 def parts_of(cluster: Cluster) -> platform_file.Parts:

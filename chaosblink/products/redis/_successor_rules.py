@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from chaosblink.components._discovery import is_tied_to
 from chaosblink.components.rules import (
     SUCCESSOR,
     TAKEOVER,
+    Assumed,
     Finding,
     Found,
     NotApplicable,
@@ -15,7 +17,6 @@ from chaosblink.components.rules import (
     Servers,
     Step,
     Successor,
-    Unexamined,
     rule,
 )
 from chaosblink.instances import authority
@@ -201,9 +202,10 @@ def service(servers: Servers) -> Found:
     if "service" not in servers.entry or servers.is_endpoint:
         raise NotApplicable
     leader, entrances = servers.leader, servers.component.service.entrances
-    yield Unexamined(f"whether Redis's service {'follows a new' if entrances else 'leads to the'} master")
-    if entrances == [(leader.address, leader.port)]:
+    if is_tied_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
+    else:
+        yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")
     doors = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
     for door, found in servers.each(behind, doors).items():
         if isinstance(found, str):

@@ -9,6 +9,7 @@ import redis
 
 from chaosblink.components.rules import (
     TAKEOVER,
+    Assumed,
     Found,
     NotApplicable,
     NotUnderstood,
@@ -148,7 +149,7 @@ def _names(servers: Servers, views: Views, own: dict[str, Told]) -> Found:
     if doubtful := [name for name in names if in_containers or name.rstrip(".").count(".") < 2]:
         yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_BLOCKS}")
     elif names:
-        yield Unexamined(f"whether DNS answers at once for {', '.join(names)} when that server is gone")
+        yield Assumed(f"DNS answers at once for {', '.join(names)} when that server is gone")
     for one in (one for one in views if one in own):
         if (own[one].get("resolve-hostnames"), own[one].get("announce-hostnames")) == ("yes", "no"):
             why = "without announce-hostnames, it does not show whether it watches a name that can vanish"

@@ -104,7 +104,7 @@ def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, 
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
         found = _members(leader, get(RAFT, token) if seal.get("storage_type") == "raft" else {}, status)
-        is_here = runs_here(_PROGRAM, asked)
+        is_here = runs_here(_PROGRAM, asked) or _is_local_proxy(client, url, found, seal, name or asked.host)
         is_alone = len(found) == 1 and not seen_from_here(found[0].host, asked.host, is_here)
         found = [asked._replace(name=found[0].name)] if is_alone else located(found, asked, is_here)
     service = _service(client, url, found, bool(name))
@@ -113,6 +113,17 @@ def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, 
         entry |= {TLS: True} | ({"host": name} if name else {})
         entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting(product, "CACERT")) else {}
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
+
+
+def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: dict[str, Any], name: str) -> bool:
+    """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
+    for member in (each for each in found if seal.get("cluster_id") and runs_here(_PROGRAM, each)):
+        page = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
+        for certified in dict.fromkeys([name, member.host]):
+            with suppress(httpx.HTTPError, LookupError, ValueError):
+                if client.get(page, extensions={"sni_hostname": certified}).json()["cluster_id"] == seal["cluster_id"]:
+                    return True
+    return False
 
 
 def _unredacted(status: dict[str, Any]) -> dict[str, Any]:

@@ -7,10 +7,12 @@ from dataclasses import replace
 from functools import partial
 
 from chaosblink.components._certificates import certificate_rule
+from chaosblink.components._discovery import is_tied_to
 from chaosblink.components.rules import (
     SILENT,
     SUCCESSOR,
     TAKEOVER,
+    Assumed,
     Finding,
     Found,
     NotApplicable,
@@ -157,10 +159,10 @@ def service(servers: Servers) -> Found:
     leader, entrances = servers.leader, servers.component.service.entrances
     own = {(one.address, one.port) for one in servers.answers}
     doors = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
-    if doors or not entrances:
-        yield Unexamined(f"whether Vault's service {'follows a new' if entrances else 'leads to the'} leader")
-    if entrances == [(leader.address, leader.port)]:
+    if is_tied_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
+    elif doors or not entrances:
+        yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")
     for door, found in servers.each(_readings.behind, doors).items():
         if isinstance(found, str):
             yield f"the service {door} does not answer ({found})"
@@ -181,7 +183,7 @@ def audit(servers: Servers) -> Found:
         raise NotApplicable
     yield Present("auditing")
     if not any((its.get("options") or {}).get("file_path") in ("stdout", "discard") for its in devices.values()):
-        yield Unexamined(f"whether Vault's standbys can open the audit devices {', '.join(devices)}")
+        yield Assumed(f"the standbys can open the audit device {' or '.join(devices)}")
     if len(devices) == 1:
         [only] = devices
         yield Finding(f"{only} is the only audit device", servers.if_healthy(_to_add_a_device(servers, only)))

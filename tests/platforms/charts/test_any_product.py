@@ -103,7 +103,7 @@ def test_the_report_stays_out_of_a_chart_that_is_the_current_folder(tmp_path: Pa
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     before = set(folder.rglob("*"))
     result = CliRunner().invoke(_conformance.conformance, ["--chart", "."])
-    assert (result.exit_code, set(folder.rglob("*"))) == (0, before)
+    assert (result.exit_code, set(folder.rglob("*"))) == (2, before)  # it has no server
     assert Path(result.output.rpartition("report: ")[2].strip()).is_file()
 
 
@@ -187,6 +187,8 @@ def test_a_missing_service_is_not_also_expected(ask) -> None:
         ("postgres-operator.crunchydata.com", "PostgresCluster", 1),
         ("stackgres.io", "SGCluster", 1),
         ("databases.spotahome.com", "RedisFailover", 1),
+        ("argoproj.io", "Application", 1),
+        ("example.com", "Ledger", 1),
         ("secrets.hashicorp.com", "VaultStaticSecret", 0),
         ("cert-manager.io", "Certificate", 0),
     ],
@@ -202,13 +204,42 @@ def test_an_unknown_operators_database_is_named_as_not_read(ask, group: str, kin
     assert (f"the {kind} x was not read" in answer.text) == ("no obstacle" not in answer.text) == bool(code)
 
 
-@pytest.mark.parametrize(("options", "code"), [((), 0), (("--strict",), 1)])
-def test_settings_from_outside_are_named_and_fail_only_a_strict_reading(ask, options: tuple[str], code: int) -> None:
+@pytest.mark.parametrize(("options", "code"), [((), 2), (("--strict",), 1)])
+def test_settings_from_outside_are_named_and_are_no_pass(ask, options: tuple[str], code: int) -> None:
     given = changed("metadata: {name: settings}", "metadata: {name: unrelated}")
     answer = ask(*options, "--manifests", "-", given=given)
     assert (answer.code, answer.stored["verdict"], answer.broken) == (code, "INCONCLUSIVE", {})
     assert "no obstacle" not in answer.text
     assert ("<failure" in (answer.folder / "junit.xml").read_text()) == bool(code)
+
+
+@pytest.mark.parametrize(
+    ("given", "why"),
+    [
+        ("{apiVersion: v1, kind: ConfigMap, metadata: {name: hello}}", "no server that BlinkChaos knows"),
+        ("{apiVersion: acid.zalan.do/v1, kind: postgresql, metadata: {name: db}}", "does not know the operator"),
+        (
+            f"{SOUND}---\n{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db}}, "
+            "spec: {template: {spec: {containers: [{name: db, image: mariadb}]}}}}",
+            "runs a database that BlinkChaos does not know",
+        ),
+    ],
+    ids=["no server", "an operator", "another database"],
+)
+def test_unknown_servers_are_no_pass_and_the_answer_names_the_run(ask, given: str, why: str) -> None:
+    answer = ask("--manifests", "-", given=given)
+    assert (answer.code, answer.stored["verdict"]) == (2, "INCONCLUSIVE")
+    assert why in " ".join(answer.text.split())
+    assert "`chaosblink run " in answer.stored["answer"]
+    assert "<failure" in (answer.folder / "junit.xml").read_text()
+
+
+def test_sound_manifests_are_clean_in_every_output(ask) -> None:
+    answer = ask("--manifests", "-", given=SOUND)
+    assert (answer.code, answer.stored["verdict"], answer.stored["exit_code"]) == (0, "CLEAN", 0)
+    assert "\nCLEAN " in answer.text
+    assert '<p class="word">CLEAN</p>' in (answer.folder / "index.html").read_text()
+    assert "<failure" not in (answer.folder / "junit.xml").read_text()
 
 
 def test_a_rule_that_bad_hcl_leaves_unchecked_says_so(ask) -> None:

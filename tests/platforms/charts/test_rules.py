@@ -104,7 +104,7 @@ def broken(found: ChartReading) -> dict[str, str]:
 def test_sound_manifests_hold_every_rule_and_list_what_comes_from_outside(tmp_path: Path) -> None:
     found = read(SOUND, tmp_path)
     assert {each.rule: each.why for each in found.results if each.status != "pass"} == {}
-    assert (found.verdict, found.exit_code, found.expected) == ("INCONCLUSIVE", 0, ["the Secret vault-tls in default"])
+    assert (found.verdict, found.exit_code, found.expected) == ("CLEAN", 0, ["the Secret vault-tls in default"])
     assert len(found.servers) == 5
 
 

@@ -65,6 +65,7 @@ def test_one_sentinel_leads_to_every_server_and_its_file_needs_no_unit(sound, se
         assert sorted(content[kind]["processes"].values()) == sorted(entry["processes"].values())
     found = answer(tmp_path, "--from", sentinel)
     assert (found["cluster"], found["verdict"], len(found["servers"])) == ("mymaster", "READY", 6)
+    assert "This assumes that the clients do not depend on 127.0.0.1:" in found["answer"]
     assert answer(tmp_path, "--platform", written(tmp_path, content))["verdict"] == "READY"
     assert "`unit`" in command("check", "--platform", tmp_path / "servers.yaml").output
     assert not holds(tmp_path, PASSWORD)

@@ -382,6 +382,24 @@ def test_vault_behind_a_tunnel_names_no_server_of_this_machine(caller):
         assert "is a tunnel or a proxy" in refusal(f"http://{HERE}:{port}")
 
 
+@pytest.mark.parametrize(("its_cluster", "is_found"), [("ours", True), ("another", False)])
+def test_a_local_balancer_leads_only_to_the_local_members_of_its_cluster(caller, monkeypatch, its_cluster, is_found):
+    def sealed(cluster):
+        return {"/v1/sys/seal-status": {"sealed": False, "cluster_id": cluster}}
+
+    caller("VAULT_TOKEN", "token")
+    with web(sealed(its_cluster)) as (member, sent):
+        monkeypatch.setattr("chaosblink.products.vault._discovery.runs_here", lambda _, at: at.port == member)
+        pages = vault({}, f"{HERE}:1", f"{HERE}:2") | sealed("ours")
+        pages["/v1/sys/ha-status"]["nodes"][0]["api_address"] = f"http://{HERE}:{member}"
+        with web(pages) as (port, _):
+            if is_found:
+                assert f"{HERE}:{member}" in described(f"http://{HERE}:{port}")["vault"]["processes"].values()
+            else:
+                assert "is a tunnel or a proxy" in refusal(f"http://{HERE}:{port}")
+    assert not any(sent)
+
+
 @pytest.mark.parametrize(("status", "trouble"), [(403, ""), (307, "is detached"), (503, "is detached")])
 def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path, caller, status, trouble):
     caller("VAULT_TOKEN", "token")

@@ -50,7 +50,7 @@ def test_the_servers_logs_show_only_reads(servers, rules, place, counts):
         rules.content = {"postgresql": servers.account | {"endpoint": servers.entry["service"]}}
     logs = {file: file.stat().st_size for file in servers.folder.glob("*.log")}
     before = servers.sql("db1", "SELECT txid_current_snapshot()")
-    assert f"it is not known whether a server takes over. INCONCLUSIVE {counts} rules hold" in rules.command(0)[0]
+    assert f"it is not known whether a server takes over. INCONCLUSIVE {counts} rules hold" in rules.command(2)[0]
     logged = "".join(file.read_text()[size:] for file, size in logs.items())
     assert set(re.findall(r"\[chaosblink\] (?:LOG|ERROR): +[^:]+:\s+(\w+)", logged)) == {"BEGIN", "SELECT", "ROLLBACK"}
     assert servers.sql("db1", "SELECT txid_current_snapshot()") == before
@@ -126,7 +126,7 @@ def test_a_setting_that_is_not_understood_needs_a_reason(servers, rules):
     servers.set("db2", "recovery_end_command", "'notify a-secret'")
     try:
         rules.until("postgresql-understood", "not checked")
-        said = rules.command(0)[0]
+        said = rules.command(2)[0]
         rules.content["rules_off"]["postgresql-understood/recovery_end_command"] = "We have tried it."
         assert " READY " in rules.command(0)[0]
     finally:
@@ -161,7 +161,8 @@ def test_zitadels_cache_may_be_unlogged(servers, rules):
 def test_another_manager_can_be_vouched_for(rules):
     rules.content["rules_off"] = {"postgresql-manager": "An operator fails over."}
     said = rules.command(0)[0]
-    assert said.startswith("If db1 dies, db2 takes over and loses nothing. Turned off: postgresql-manager. READY")
+    assert said.startswith("If db1 dies, db2 takes over and loses nothing. This assumes that the clients' address")
+    assert "Turned off: postgresql-manager. READY" in said
     assert "Not examined: the tests of PostgreSQL's failover manager" in said
 
 
@@ -182,7 +183,7 @@ def test_a_frozen_member_that_the_file_lacks(servers, rules):
 
 def test_a_cluster_of_standbys_needs_no_repair(servers, rules):
     rules.content["postgresql"]["processes"] = {"db2": servers.entry["processes"]["db2"]}
-    said = rules.command(0)[0]
+    said = rules.command(2)[0]
     assert "INCONCLUSIVE" in said
     assert "every server follows a leader that is not listed, and the rules do not judge such a standby cluster" in said
 

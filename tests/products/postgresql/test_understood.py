@@ -38,7 +38,7 @@ def test_repmgr():
         with rules.until_fixed("postgresql-manager", "failover is manual on db2"):
             more.write_text("promote_command='/bin/sh -c promote'\nfailovr=a-secret\ninclude 'gone'\n")
         assert {"promote_command on db2, db3", "failovr on db2, db3", "include on db2, db3"} == {*named(rules)}
-        assert "a-secret" not in rules.command(0)[0]
+        assert "a-secret" not in rules.command(2)[0]
         more.unlink()
         cluster.sql("db3", "SELECT pg_wal_replay_pause()")
         assert named(rules) == ["paused_replay on db3"]
@@ -56,7 +56,7 @@ def test_patroni(version):
         file.write_text(json.dumps(usual | {"postgresql": usual["postgresql"] | {"pre_promote": "fence a-secret"}}))
         cluster.signal("db2-manager", signal.SIGHUP)
         assert named(rules) == ["pre_promote on db2"]
-        assert "a-secret" not in rules.command(0)[0]
+        assert "a-secret" not in rules.command(2)[0]
         rules.content["rules_off"] = {f"{RULE}/pre_promote": "We have tried it."}
         assert " READY " in rules.command(0)[0]
         cluster.patronictl("switchover --force --candidate db2 --scheduled 2099-01-01T00:00+00:00")

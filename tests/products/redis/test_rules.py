@@ -166,7 +166,7 @@ def test_a_wrong_password_is_bad_input(rules, caller):
 def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):
     send(content, NAMES, f"ACL SETUSER reader on >{PASSWORD} +info +role")
     rules.content["redis"]["username"] = "reader"
-    said, found = rules.command(0)
+    said, found = rules.command(2)
     assert "it is not known whether a server takes over. INCONCLUSIVE" in said
     rules.command(1, "--strict")
     for grant in {each["fix"] for each in found.values() if each["status"] == "not checked"}:
@@ -197,7 +197,7 @@ def test_a_plug_in_adds_rules(rules, monkeypatch):
 def test_an_endpoint_is_not_called_ready(rules, content):
     rules.content = {"redis": {"endpoint": content["redis"]["processes"]["r1"], "account": content["redis"]["account"]}}
     with only_read(client(content, "r1")):
-        assert "INCONCLUSIVE 2 of" in rules.command(0)[0]
+        assert "INCONCLUSIVE 2 of" in rules.command(2)[0]
 
 
 def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
@@ -206,7 +206,7 @@ def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
     pods = {name: {ports["r1"]: port} for name, port in ports.items()} | {"r1": {}}
     rules.content = {"redis": forwarding_api.ENTRY | {"port": ports["r1"]}}
     with forwarding_api.serving(monkeypatch, pods, PASSWORD) as api:
-        assert re.search("INCONCLUSIVE .* names no Sentinels", rules.command(0, "--context", "mine")[0])
+        assert re.search("INCONCLUSIVE .* names no Sentinels", rules.command(2, "--context", "mine")[0])
         until(lambda: api.commands and all(each.returncode == 0 for each in api.commands), 30, "the relays end")
         api.refused |= {"portforward", "exec"}
         assert "pods/portforward in shop" in rules.command(2, "--context", "mine")[0]

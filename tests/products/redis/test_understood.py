@@ -70,7 +70,7 @@ def test_the_verdict_is_inconclusive_until_the_name_is_turned_off(servers, tmp_p
     rules = Rules(tmp_path, servers.content())
     servers.do("redis: CONFIG SET replica-read-only no")
     try:
-        assert "it is not known whether a server takes over. INCONCLUSIVE" in rules.command(0)[0]
+        assert "it is not known whether a server takes over. INCONCLUSIVE" in rules.command(2)[0]
         rules.content["rules_off"] = {"redis-understood/replica-read-only": "Reports keep scratch keys there."}
         assert "Reports keep scratch keys there." in rules.command(0, "--strict")[0]
     finally:

@@ -36,14 +36,17 @@ def test_each_rule_objects_until_it_is_fixed(tmp_path):
             rules.content["vault"]["after_start"] = vaults.after_start
         audit("first")
         with rules.until_fixed("vault-audit", "first/ is the only audit device"):
+            said = rules.command(1)[0]
             audit("second")
+        assert said.startswith("If v1 dies, it is not known whether a server takes over. That depends on whether")
 
         token = vaults.ask("v1", "auth/token/create", policies=["reader"]).json()["auth"]["client_token"]
         (tmp_path / "token").write_text(token)
         grants = [rules.until(name, "not checked").fix.split("`")[1] for name in ("vault-quorum", "vault-audit")]
         vaults.ask("v1", "sys/policies/acl/reader", policy="\n".join(grants)).raise_for_status()
         earlier = len((tmp_path / "first").read_text())
-        assert rules.command(0)[0].startswith("If v1 dies, v2 or v3 takes over and loses nothing. READY")
+        assumed = "This assumes that the standbys can open the audit device first/ or second/"
+        assert rules.command(0)[0].startswith(f"If v1 dies, v2 or v3 takes over and loses nothing. {assumed}. READY")
         logged = (tmp_path / "first").read_text()[earlier:].splitlines()
         assert {json.loads(line)["request"]["operation"] for line in logged} == {"read"}
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import cached_property
 
-from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
+from chaosblink.components.rules import Assumed, Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import etcd, known
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
@@ -228,9 +228,13 @@ class Patroni(Manager):
         files = {one.name: self._file(one) for one in self.candidates}
         yield from (each for file in files.values() if file for each in file.not_understood)
         if unread := [name for name, file in files.items() if not file]:
-            yield Unexamined(f"patroni.yml of {', '.join(unread)}, which was not read and may have a pre_promote")
-        if section.get("callbacks") or any(file and file.has_callbacks for file in files.values()):
+            yield Assumed(f"patroni.yml of {', '.join(unread)}, which was not read, has no pre_promote")
+        if self.runs_scripts():
             yield Unexamined("what Patroni's callbacks do")
+
+    def runs_scripts(self) -> bool:
+        in_files = (file.has_callbacks for file in map(self._file, self.candidates) if file)
+        return bool((self._config.get("postgresql") or {}).get("callbacks")) or any(in_files)
 
     def following(self) -> Found:
         for one in self.standbys:

@@ -308,6 +308,12 @@ class Repmgr(Manager):
             return Finding(f"{name} of {standby.name} cannot do its job", fix)
         return None
 
+    def runs_scripts(self) -> bool:
+        return any(
+            conf.get("event_notification_command") or not _is_usual("promote_command", conf.get("promote_command", ""))
+            for conf in (self._nodes[one].conf for one in self.candidates)
+        )
+
     def not_understood(self) -> Found:
         yield from super().not_understood()
         for one in (each for each in self.standbys if self._nodes[each].daemon["runs"]):

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from chaosblink.components._discovery import is_own_address, is_tied_to
 from chaosblink.components.rules import (
     SUCCESSOR,
     TAKEOVER,
+    Assumed,
     Finding,
     Found,
     NotApplicable,
+    NotChecked,
     Present,
     Risk,
     Servers,
@@ -16,6 +21,7 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
+from chaosblink.products.postgresql import _pgbouncer
 from chaosblink.products.postgresql._failover.patroni import Patroni
 from chaosblink.products.postgresql._failover.repmgr import Repmgr
 from chaosblink.products.postgresql._failover.takeover import Manager
@@ -105,7 +111,7 @@ def candidate(servers: Servers) -> Found:
     if not found.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
     if restoring := [one.name for one in found.candidates if found.state(one).settings.get("restore_command")]:
-        yield Unexamined(f"whether restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
+        yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
     yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
     if all(map(found.why_slow, found.candidates)):
         servers.need_all_listed()
@@ -199,12 +205,19 @@ def followers(servers: Servers) -> Found:
     step=Step.REACH,
 )
 def service(servers: Servers) -> Found:
-    entrances, leader = servers.component.service.entrances, servers.leader
+    entrances = servers.component.service.entrances
     if servers.is_endpoint or not servers.parts or not entrances:
         raise NotApplicable
     yield Present("the service")
-    if entrances == [(leader.address, leader.port)]:
-        yield Unexamined(f"how clients find a new primary, since `service` is the address of {leader.name}")
+    if wrong := list(_astray(servers)):
+        yield from wrong
+    else:
+        yield from _following(servers, entrances)
+
+
+def _astray(servers: Servers) -> Found:
+    """Yield why the clients' address does not lead to the primary now."""
+    leader = servers.leader
     for reached in servers.read(behind_service, leader):
         if "error" in reached:
             yield f"the service does not answer ({reached['error']})"
@@ -212,6 +225,28 @@ def service(servers: Servers) -> Found:
             yield "the service leads to a standby"
         elif reached["identity"] != servers.answers[leader].identity and not servers.had:  # a migration may move it
             yield f"the service leads to another primary than {leader.name}"
+
+
+def _following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
+    """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
+    leader, found = servers.leader, manager_of(servers)
+    listed = [one for one in servers.answers if any(is_own_address(one, *each) for each in entrances)]
+    may_move = not found.name  # an unknown manager may take the address along
+    if is_tied_to(leader, entrances) and not may_move:
+        fix = "name a proxy that follows the primary, or list every server in `service`"
+        yield Finding(f"the service is the address of {leader.name} itself", fix)
+    elif len(listed) == len(entrances) > 1:
+        with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
+            if lacking := [one.name for one in found.candidates if one not in listed]:
+                yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
+    elif len(entrances) == 1 and not may_move and _pgbouncer.is_tied_to_primary(servers) and not found.runs_scripts():
+        fix = (
+            "point its `host` at a proxy or a name that follows the primary; "
+            "if a program rewrites it, prove that on a test installation, and name this rule in `rules_off`"
+        )
+        yield Finding(f"the service is a PgBouncer that connects only to {leader.name}, also after a failover", fix)
+    else:
+        yield Assumed("the clients' address follows a new primary")
 
 
 @rule(

@@ -92,6 +92,10 @@ class Manager:
         """Yield why an old primary with WAL of its own cannot become a standby."""
         yield Unexamined("whether the old primary is rewound")
 
+    def runs_scripts(self) -> bool:
+        """Return whether a failover calls the user's own scripts, which may redirect a pooler."""
+        return False
+
     def not_understood(self) -> Found:
         """Yield the settings and states that no rule judges."""
         for one in self.standbys:

@@ -28,9 +28,9 @@ def conformance(name: str, file: Path) -> Readiness:
 
     def holds() -> bool:
         readings.extend(_conformance._read(name, file, strict=False))
-        return not readings[-1].exit_code
+        return readings[-1].status not in (FAIL, UNKNOWN)
 
-    if readings[-1].exit_code:
+    if readings[-1].status in (FAIL, UNKNOWN):
         with suppress(Timeout):
             until(holds, SETTLES_WITHIN_S, "the rules hold", every=5.0)
     return readings[-1]
