@@ -52,7 +52,6 @@ class Rule(Enum):
     KNOWN_FAILURE = auto()
     MACHINE_TOO_SLOW = auto()
     ABOVE_CEILING = auto()
-    STRICT_NEEDS_EVERY_TIME = auto()
     NOT_TIMED = auto()
     PASSED_AGAIN = auto()
     LATE_TIME_ACCEPTED = auto()
@@ -60,7 +59,7 @@ class Rule(Enum):
     EXCUSED_WITH_ITS_PROMISE = auto()
 
 
-FAILING = frozenset({Rule.MACHINE_TOO_SLOW, Rule.ABOVE_CEILING, Rule.STRICT_NEEDS_EVERY_TIME, Rule.NOT_KEPT})
+FAILING = frozenset({Rule.MACHINE_TOO_SLOW, Rule.ABOVE_CEILING, Rule.NOT_TIMED, Rule.NOT_KEPT})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,11 +73,9 @@ class Decision:
     nothing_judged: bool
 
 
-def decide(
-    cases: Sequence[Case], failures: Sequence[RunFailure] = (), *, strict: bool = False, slow_machine: bool = False
-) -> Decision:
+def decide(cases: Sequence[Case], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False) -> Decision:
     """Decide a run."""
-    rules = _with_tests_excused(cases, [_rule(case, strict, slow_machine) for case in cases])
+    rules = _with_tests_excused(cases, [_rule(case, slow_machine) for case in cases])
     too_slow = Rule.MACHINE_TOO_SLOW in rules
     nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
     if nothing_judged and not too_slow:
@@ -93,7 +90,7 @@ def decide(
     )
 
 
-def _rule(case: Case, strict: bool, slow_machine: bool) -> Rule:
+def _rule(case: Case, slow_machine: bool) -> Rule:
     not_timed = case.verdict == "not timed"
     may_be_late = slow_machine and case.only_late and not case.above_ceiling
     rules = {
@@ -101,10 +98,9 @@ def _rule(case: Case, strict: bool, slow_machine: bool) -> Rule:
         Rule.KNOWN_FAILURE: case.known,
         Rule.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
         Rule.ABOVE_CEILING: case.above_ceiling,
-        Rule.STRICT_NEEDS_EVERY_TIME: not_timed and strict,
-        Rule.NOT_TIMED: not_timed,
         Rule.PASSED_AGAIN: case.passed_again,
-        Rule.LATE_TIME_ACCEPTED: case.verdict == "fail" and may_be_late,
+        Rule.LATE_TIME_ACCEPTED: slow_machine if not_timed else case.verdict == "fail" and may_be_late,
+        Rule.NOT_TIMED: not_timed,
         Rule.NOT_KEPT: True,
     }
     return next(rule for rule, applies in rules.items() if applies)
@@ -123,16 +119,15 @@ def _with_tests_excused(cases: Sequence[Case], rules: list[Rule]) -> list[Rule]:
 
 
 def _exit_code(failing: Sequence[Case], failures: Sequence[RunFailure], too_slow: bool) -> int:
-    """Return the exit code: an early end comes first, then a broken promise, the machine, and missing evidence."""
+    """Return the exit code: an early end comes first, then a failure, a small machine, missing evidence, no times."""
     if ended := [each.code for each in failures if each.ended_run or each.code == INTERRUPTED]:
         return max(ended)
     if "fail" in _verdicts(failing, failures):
         return BROKEN
     if too_slow:
         return NOT_POSSIBLE
-    if failing:
-        return BROKEN
-    return min((each.code for each in failures), default=0)
+    codes = [NOT_POSSIBLE if case.verdict == "not timed" else BROKEN for case in failing]
+    return min([*codes, *(each.code for each in failures)], default=0)
 
 
 def headline(verdicts: Collection[str], too_slow: bool) -> str:

@@ -13,7 +13,6 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
-from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.recorded_run import _facts, read_object
 from chaosblink.report.conditions import _tested
@@ -76,9 +75,8 @@ def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outco
     elif excuse := outcome.let_pass.get(key(verdict)):
         message = _plain(f"{excuse}: {word}: {why}")
         ElementTree.SubElement(case, "skipped", message=message).text = _plain(f"{message}\n{_details(verdict)}")
-    elif word in (NOT_RUN, NOT_TIMED):
-        message = why if word == NOT_RUN or verdict.get("component") == TESTS else f"{word}: {why}"  # a test says so
-        ElementTree.SubElement(case, "skipped", message=message).text = message
+    elif word == NOT_RUN:
+        ElementTree.SubElement(case, "skipped", message=why).text = why
     return case
 
 

@@ -82,10 +82,7 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     """Return the outcome of a run. Pass its `verdicts` if they have been read already."""
     facts = outcome_facts.read(folder, verdicts)
     decision = _outcome_rules.decide(
-        facts.cases(),
-        facts.run_failures(),
-        strict=bool(facts.options.get("strict")),
-        slow_machine=bool(facts.options.get("slow_machine")),
+        facts.cases(), facts.run_failures(), slow_machine=bool(facts.options.get("slow_machine"))
     )
     return _worded(facts, decision)
 
@@ -167,9 +164,8 @@ def _sentence(facts: Facts, decision: Decision) -> str:
         said = "the machine was too slow to judge anything"
     elif decision.too_slow:
         said += "; the machine was too slow for this platform"
-    elif decision.word == "INCONCLUSIVE" and FAILING.intersection(decision.rules):
-        is_above = bool(facts.known.above_ceiling)
-        said += ", and a time is above its ceiling" if is_above else "; a strict run must time every promise"
+    elif decision.word == "INCONCLUSIVE" and facts.known.above_ceiling:
+        said += ", and a time is above its ceiling"
     if facts.known.covered:
         said += f"; {counted(len(facts.known.covered), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in facts.failures if each.id != JUDGED]:

@@ -57,7 +57,7 @@ class Result:
         self._content = content
         self._experiments: list[str] = content["experiments"]
         self._fails_untimed = content["strict"] and verdicts is None
-        """Inside `chaosblink run`, such a test skips, and the run's outcome applies `--strict`."""
+        """Inside `chaosblink run`, such a test skips, and the run's outcome counts it as not timed."""
         self.report = report
         """The session's page, which is written when the session ends."""
 

@@ -13,7 +13,7 @@ DATA_UNREAD = Case("not timed", essential=True)
 ITS_TEST = Case("fail", own_test=True, follows_promises=True)
 WORSE, NO_BASELINE = RunFailure("fail"), RunFailure(code=2)
 CRASHED, INTERRUPTED = RunFailure(code=2, ended_run=True), RunFailure(code=130)
-PLAIN, STRICT, SLOW = {}, {"strict": True}, {"slow_machine": True}
+PLAIN, SLOW = {}, {"slow_machine": True}
 
 
 def known(case):
@@ -29,7 +29,7 @@ def passed_again(case):
 
 
 MANUAL = {
-    "every promise that ran was kept": ([KEPT, NOT_RUN], STRICT, 0, "KEPT"),
+    "every promise that ran was kept": ([KEPT, NOT_RUN], PLAIN, 0, "KEPT"),
     "a promise was broken": ([KEPT, BROKEN], PLAIN, 1, "BROKEN"),
     "a time was late": ([KEPT, LATE], PLAIN, 1, "BROKEN"),
     "one of your tests failed": ([KEPT, Case("fail", own_test=True)], PLAIN, 1, "BROKEN"),
@@ -38,8 +38,9 @@ MANUAL = {
     "no promise was judged": ([NOT_RUN, NOT_TIMED], PLAIN, 1, "UNKNOWN"),
     "your tests alone do not judge a run": ([Case("pass", own_test=True)], PLAIN, 1, "UNKNOWN"),
     # A slow machine
-    "a time could not be judged": ([KEPT, NOT_TIMED], PLAIN, 0, "INCONCLUSIVE"),
-    "--strict needs every time": ([KEPT, NOT_TIMED], STRICT, 1, "INCONCLUSIVE"),
+    "a time could not be judged": ([KEPT, NOT_TIMED], PLAIN, 2, "INCONCLUSIVE"),
+    "--slow-machine accepts that": ([KEPT, NOT_TIMED], SLOW, 0, "INCONCLUSIVE"),
+    "missing evidence matters more than that": ([UNKNOWN, NOT_TIMED], PLAIN, 1, "UNKNOWN"),
     "the machine is too small": ([KEPT, TOO_SMALL], PLAIN, 2, "INCONCLUSIVE"),
     "a small machine explains missing evidence": ([UNKNOWN, TOO_SMALL], PLAIN, 2, "INCONCLUSIVE"),
     "a small machine hides no broken promise": ([BROKEN, TOO_SMALL], PLAIN, 1, "BROKEN"),
@@ -49,13 +50,13 @@ MANUAL = {
     "--slow-machine needs the service to return": ([KEPT, NEVER_BACK], SLOW, 2, "INCONCLUSIVE"),
     "--slow-machine needs the data to be read": ([KEPT, DATA_UNREAD], SLOW, 2, "INCONCLUSIVE"),
     # --known and --confirm
-    "a known failure passes, and stays broken": ([known(BROKEN)], STRICT, 0, "BROKEN"),
+    "a known failure passes, and stays broken": ([known(BROKEN)], PLAIN, 0, "BROKEN"),
     "a known failure hides no other": ([known(BROKEN), BROKEN], PLAIN, 1, "BROKEN"),
-    "an entry covers a time that was not timed": ([KEPT, known(TOO_SMALL)], STRICT, 0, "INCONCLUSIVE"),
+    "an entry covers a time that was not timed": ([KEPT, known(TOO_SMALL)], PLAIN, 0, "INCONCLUSIVE"),
     "the second run kept the promise": ([passed_again(BROKEN)], PLAIN, 0, "BROKEN"),
     "a ceiling overrides --confirm": ([above_ceiling(passed_again(LATE))], PLAIN, 1, "BROKEN"),
     "a ceiling overrides --slow-machine": ([above_ceiling(LATE)], SLOW, 1, "BROKEN"),
-    "a ceiling holds on a slow machine": ([KEPT, above_ceiling(NOT_TIMED)], PLAIN, 1, "INCONCLUSIVE"),
+    "a ceiling holds on a slow machine": ([KEPT, above_ceiling(NOT_TIMED)], SLOW, 2, "INCONCLUSIVE"),
     "a ceiling holds on a small machine": ([KEPT, above_ceiling(TOO_SMALL)], SLOW, 2, "INCONCLUSIVE"),
     "a failover test fails with its promise": ([BROKEN, ITS_TEST], PLAIN, 1, "BROKEN"),
     "a failover test is excused with its promise": ([known(BROKEN), ITS_TEST], PLAIN, 0, "BROKEN"),

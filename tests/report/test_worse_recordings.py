@@ -111,8 +111,8 @@ def test_growing_harm_on_a_slow_machine_never_turns_a_failure_into_a_pass(tmp_pa
     harms = [(3000, 0), (12_000, 0), (18_000, 2), (33_000, 2)]
     codes = never_improving_codes(tmp_path, "slow", 0, harms, quick=True)
     assert not any(codes[harms[0]].values())
-    assert [codes[harm]["none", "plain", False, False, "once"] for harm in harms] == [0, 0, 1, 1]
-    assert [codes[harm]["none", "strict", False, False, "once"] for harm in harms] == [0, 1, 1, 1]
+    assert [codes[harm]["none", "plain", False, False, "once"] for harm in harms] == [0, 2, 1, 1]
+    assert [codes[harm]["none", "strict", False, False, "once"] for harm in harms] == [0, 2, 1, 1]
     assert [codes[harm]["ceilings", "slow_machine", False, False, "confirm"] for harm in harms] == [0, 0, 0, 1]
 
 
