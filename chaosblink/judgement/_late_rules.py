@@ -15,9 +15,11 @@ class Timing:
     verdict: Judgement
     """The verdict by the promise's own bound."""
     with_allowance: Judgement | None = None
-    """The verdict with a slow machine's allowance; None if the machine was never slow, or its speed is irrelevant."""
+    """The verdict with a slow machine's allowance; None if it was never slow or full, or speed is irrelevant."""
     no_idle_cpu: bool = False
     """The machine was slow and had no idle CPU for most of that time."""
+    full_before: bool = False
+    """The cores that we share with the platform were full before the fault, however fast they are."""
     only_late: bool = False
     """Unlimited time would have kept the promise."""
     stayed_down: bool = False
@@ -34,6 +36,7 @@ class Rule(Enum):
     STAYED_DOWN = auto()
     ALLOWANCE_UNPROVEN = auto()
     MACHINE_TOO_SMALL = auto()
+    CORES_WERE_FULL = auto()
     BEYOND_ALLOWANCE = auto()
 
 
@@ -47,6 +50,7 @@ def decide(time: Timing) -> tuple[Rule, Judgement]:
         (Rule.STAYED_DOWN, time.stayed_down, "fail"),
         (Rule.ALLOWANCE_UNPROVEN, time.with_allowance == "unknown", "unknown"),
         (Rule.MACHINE_TOO_SMALL, time.no_idle_cpu and time.only_late, "not timed"),
+        (Rule.CORES_WERE_FULL, time.full_before and time.only_late, "not timed"),
         (Rule.BEYOND_ALLOWANCE, True, "fail"),
     ]
     return next((rule, verdict) for rule, applies, verdict in rules if applies)

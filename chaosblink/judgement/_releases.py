@@ -22,6 +22,8 @@ STRICTER_EVIDENCE = (0, 5)
 """A total loss, service that stays down, trouble before the fault, and a fault in another set affect the verdict."""
 APPLICATION_DOWN = (0, 7)
 """An application that refuses every request from the fault on is down, and our credentials are not blamed."""
+FULL_CORES = (0, 8)
+"""A late time is not timed if the cores were full before the fault."""
 
 LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
 _FIRST_STORED_BY = {"locust_rate": (0, 5), "machine_watched": (0, 2)}

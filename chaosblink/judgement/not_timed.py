@@ -20,7 +20,7 @@ from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import covered, last_window
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.slowness import TOO_SMALL, Slowness, starved
+from chaosblink.judgement.slowness import FULL, TOO_SMALL, Slowness, full_before, idle_before, starved
 
 _AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
 """A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
@@ -29,6 +29,7 @@ _WHY = {
     Rule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
     Rule.ALLOWANCE_UNPROVEN: "{machine}, and {again}",
     Rule.MACHINE_TOO_SMALL: TOO_SMALL,
+    Rule.CORES_WERE_FULL: "{machine}",
     Rule.BEYOND_ALLOWANCE: "{machine}",
 }
 """The other rules leave a finding as it is."""
@@ -67,6 +68,7 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
         found.verdict,
         with_allowance=again.verdict,
         no_idle_cpu=starved(recorded, mattered),
+        full_before=full_before(recorded),
         only_late=time_could_help and only_late(recorded, promise, check),
         stayed_down=_never_returned(recorded, judge.kind, found) and _as_quick_as_before(recorded),
     )
@@ -100,8 +102,10 @@ def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
 
 
 def _evidence(recorded: Round, plain: bool = False) -> str:
-    """Say what the machine did in the round; empty if it was never slow."""
+    """Say what the machine did in the round; empty if it was neither slow nor full."""
     machine, parts = Slowness(recorded.events), []
+    if full_before(recorded):
+        parts.append(f"{FULL} ({idle_before(recorded):.0%} idle)")
     if slow := sum(end - start for start, end in machine.stretches(drains_ns=0)):
         worst = max(value for _, value in machine.curve())
         parts.append(f"the machine was slow for {slow / 1e9:.0f} s (work took up to {worst:.1f} times as long)")

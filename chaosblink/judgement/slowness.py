@@ -9,10 +9,11 @@ from statistics import fmean, median
 from typing import Final
 
 from chaosblink.history import MACHINE, STOLEN, Event
-from chaosblink.judgement._releases import SLOW_STRETCHES, applies
+from chaosblink.judgement._releases import FULL_CORES, SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers.coverage import about_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import Span, covered, joined
+from chaosblink.judgement.checkers.service import fault_begun
+from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered, joined
 from chaosblink.judgement.machine import REFERENCE_US
 
 SLOW, SLOW_IN_A_POD = 2.2, 1.5
@@ -33,6 +34,9 @@ MOST_LATE = 2
 NO_IDLE = 0.05
 """A machine has no idle CPU while its cores are idle for less than this share of the time."""
 TOO_SMALL = "this machine is too small: it was slow and had no idle CPU"
+SPARE_SHARE = 0.15
+"""Cores are full if they are idle for less than this share of the time. A failover then has to wait for them."""
+FULL = "this machine's cores were full before the fault"
 
 
 class Slowness:
@@ -119,3 +123,15 @@ def starved(recorded: Round, spans: list[Span]) -> bool:
     samples = [each for each in recorded.events if each.kind == MACHINE and covered(spans, each.at, each.at + 1)]
     full = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and covered(slow, each.at, each.at + 1)]
     return 2 * len(full) > len(samples)
+
+
+def idle_before(recorded: Round) -> float:
+    """Return the cores' idle share in the 10 s before the fault; 1 if the servers run elsewhere."""
+    begun = fault_begun(recorded)
+    samples = [each for each in recorded.events if each.kind == MACHINE and begun - LONGEST_NS <= each.at <= begun]
+    return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= FEWEST_SAMPLES else 1.0
+
+
+def full_before(recorded: Round) -> bool:
+    """Return whether the cores that we share with the platform were full before the fault."""
+    return applies(FULL_CORES, recorded.settings) and idle_before(recorded) < SPARE_SHARE

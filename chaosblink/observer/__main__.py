@@ -39,7 +39,7 @@ async def run(spec: ObserverSpec) -> None:
     recorder = Recorder(Path(spec.folder), [])
     asked = Watches(spec, recorder)
     jobs = [watch(stopping), _write(recorder), _sample(spec, recorder), asked.run(), follow(spec.book, asked.turn)]
-    if spec.processes or spec.agents:  # otherwise this machine says nothing about that of the servers
+    if spec.shares_cores:  # otherwise this machine says nothing about that of the servers
         jobs.append(_pace(recorder))
     tasks = [asyncio.create_task(job) for job in jobs]
     stopped: asyncio.Task[Any] = asyncio.create_task(stopping.wait())

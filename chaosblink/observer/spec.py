@@ -68,6 +68,8 @@ class ObserverSpec:
     """The files of such secrets that are not in that folder, by name."""
     background: list[str] = field(default_factory=list)
     """Components that are asked only every few seconds, unless they are in focus."""
+    shares_cores: bool = False
+    """Whether servers may run on this machine. Only then are its speed and its idle time recorded."""
 
     @property
     def known(self) -> Known:

@@ -131,6 +131,10 @@ class Target:
         """
         return {}
 
+    def shares_cores(self) -> bool:
+        """Return whether any of its servers may run on the machine of this process."""
+        return any(map(self.whereabouts, self.instances()))
+
     @contextmanager
     def hold(self) -> Iterator[None]:
         """Keep other runs off the platform meanwhile; PlatformError if one already holds it.

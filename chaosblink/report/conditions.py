@@ -86,8 +86,8 @@ def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
     if run.plan.get(STOPPED):
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
     again = list(dict.fromkeys(str(each.get("experiment")) for each in verdicts if each.get("verdict") == "not timed"))
-    step = f"To time the rest, run {names(again)} again on a quieter or faster machine"
-    step += "; a slow one can hide a real delay."
+    step = f"To time the rest, run {names(again)} again with more CPU to spare, or with a lower load"
+    step += "; a slow or full machine can hide a real delay."
     late = {each.get("promise") for each in verdicts if each.get("verdict") == "not timed"}
     if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
         return f"{step} A server may also rejoin late because it has a lot of data to load."

@@ -11,9 +11,8 @@ from statistics import fmean, median
 from chaosblink.history import MACHINE, Tail
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
+from chaosblink.judgement.slowness import SPARE_SHARE
 
-SPARE_SHARE = 0.15
-"""The share of the last 3 s for which the cores must have been idle."""
 RISE, JITTER_MS = 2.0, 50.0
 """A latency is steady while its median is at most this multiple of its recent best, plus this time."""
 RECENT_NS = 2 * LONGEST_NS

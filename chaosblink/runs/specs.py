@@ -38,6 +38,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         cpu_hz=1.0 / pace,  # each sample reads every process of the machine
         run=os.getpid(),
         background=added.background() if focus and SERVERS not in focus else [],
+        shares_cores=in_cluster(target) or target.shares_cores(),
     )
 
 

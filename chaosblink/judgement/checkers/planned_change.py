@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.finding import Finding, Kind, checks, millise
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load
 from chaosblink.judgement.checkers.windows import overlap
-from chaosblink.judgement.slowness import TOO_SMALL, extended, starved, untimed
+from chaosblink.judgement.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
 
 CHEAP_MS = 1500.0
 """A planned change that takes at most this long passes, however quick the crash is."""
@@ -44,6 +44,8 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
         return Finding.of("not timed", share, fact, "the machine was slow meanwhile")
     if all(each.starved for each in mine if each.ms >= planned):
         return Finding("not timed", share, too_small=True).plus(fact, TOO_SMALL)
+    if all(each.full_before for each in mine if each.ms >= planned):
+        return Finding.of("not timed", share, fact, FULL)
     return Finding.of("fail", share, fact)
 
 
@@ -56,6 +58,7 @@ class _Cost:
     stalled_ms: float
     late_clients: bool
     starved: bool
+    full_before: bool
     planned: int
     """The number of the planned round at which this is an attempt."""
     retimes: bool
@@ -90,6 +93,7 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
         stalled_ms,
         late_clients=bool(disturbance(recorded)),
         starved=starved(recorded, spans),
+        full_before=full_before(recorded),
         planned=recorded.repeats or recorded.number,
         retimes=bool(recorded.settings.get("retimes")),
     )

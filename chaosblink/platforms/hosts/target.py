@@ -136,6 +136,10 @@ class HostsTarget(FileTarget):
         with nullcontext() if self._holds else super().hold():
             yield
 
+    def shares_cores(self) -> bool:
+        servers = (server for _, server in self.servers.values() if not isinstance(server, Endpoint))
+        return any(not server.host.destination for server in servers)
+
     @property
     def copies(self) -> dict[str, int]:
         return {kind: len(part.servers) for kind, part in self.parts.items()}

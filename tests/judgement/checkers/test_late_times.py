@@ -10,6 +10,7 @@ import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import promises
+from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers.rounds import HISTORY, Round
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.recorded_run import Run, RunExperiment
@@ -90,6 +91,28 @@ def test_a_late_time_is_not_timed_only_if_the_machine_was_slow_meanwhile(events:
 def test_the_table(away_s, work, idle, verdict, too_small):
     found = judged(BACK, recorded(machine(ALWAYS, work, idle=idle), ("fail", away_s)))
     assert (found.verdict, found.measured.get("too_small")) == (verdict, too_small)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "rules", "verdict"),
+    [(0.1, 0.1, RULES, "not timed"), (0.2, 0, RULES, "fail"), (0.1, 0.1, (0, 7), "fail")],
+    ids=["full before the fault", "full only from the fault on", "stored by an earlier release"],
+)
+def test_fast_cores_excuse_a_late_time_only_if_they_were_full_before(before, after, rules, verdict):
+    events = machine()
+    for event in events:
+        event.data["idle"] = before if event.at <= T0 else after
+    late = recorded(events, ("fail", 20))
+    found = judged(BACK, replace(late, settings=late.settings | {"rules": list(rules)}))
+    assert found.verdict == verdict
+    assert ("cores were full before the fault (10% idle)" in found.why) == (verdict == "not timed")
+
+
+def test_full_cores_excuse_no_prompt_error():
+    failing = recorded(machine(idle=0), ("fail", 2))
+    found = judged(NONE_FAILS, replace(failing, settings=failing.settings | {"rules": list(RULES)}))
+    assert found.verdict == "fail"
+    assert "cores were full before the fault" in found.why
 
 
 @pytest.mark.parametrize(("full_s", "verdict"), [(9, "fail"), (11, "not timed")])
