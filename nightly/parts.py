@@ -17,13 +17,13 @@ from chaosblink import limits
 from chaosblink.instances import PlatformError
 from chaosblink.runs import experiment
 from chaosblink.runs.experiment import DEFAULT, Experiment
-from chaosblink.runs.rates import DEFAULT_LOADS, QUARTER
+from chaosblink.runs.rates import QUARTER, USUAL_LOAD
 from nightly import shards
 
 PLATFORM, SUITE = "platform", "suite"
 QUESTIONS = {PLATFORM: "Is the platform fit for release?", SUITE: "Does BlinkChaos still work?"}
 EXTRAS, WEEKLY = "extras", "weekly"
-ROUNDS, LOAD = 20, int(DEFAULT_LOADS[0])
+ROUNDS, LOAD = 20, int(USUAL_LOAD)
 """The gate's rounds of each experiment, and its requests a second."""
 NAME = "nightly"
 """The name of a night's local platforms, so that it leaves the user's own alone."""

@@ -62,6 +62,8 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
             kind = {"metavar": "RATE"}
         elif choice.name == "known":
             kind = {"metavar": "FILE"}
+        elif choice.name == "baseline_rates":
+            kind = {"hidden": True}
         elif choice.name == "experiments":
             kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
         elif isinstance(choice.default, tuple):
@@ -98,11 +100,10 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
 
     With --confirm, the second run gets its own report. Lost data and two leaders fail without one, and so do late
     times with --strict or --baseline.
-    A time of up to twice its bound on a slow machine is "not timed", and fails the run only with --strict.
 
-    Exit code 0 when every promise was kept, not timed, or excused by --confirm, --known or --slow-machine;
-    1 when one was broken or could not be judged, a test failed, or a figure is worse than in --baseline;
-    2 when no run or comparison was possible, or the machine is too small.
+    Exit code 0 when every promise was kept, or excused by --confirm, --known or --slow-machine;
+    1 when one was broken or its evidence is missing, a test failed, or a figure is worse than in --baseline;
+    2 when no run or comparison was possible, or the machine was too slow or too busy to judge a time.
     """
     if not file:
         sys.exit(_run_in_place(open_target(name), listing, choices))
@@ -133,6 +134,8 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
         earlier = earlier._gated(gate)
     elif not any(chosen[name] for name in ("rounds", "only_round", "storm", "find_load")):
         chosen["rounds"] = earlier.rounds(chosen["experiments"])
+    if earlier.baseline:
+        chosen["baseline_rates"] = json.dumps(earlier.baseline.load)
     return Options(**chosen), earlier
 
 

@@ -40,9 +40,12 @@ class Extras:
         """Return the components whose roles matter only while they are under fault."""
         return []
 
-    def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
-        """Return whether Locust's people may arrive at a rate although the user has set no load."""
-        return False
+    def cores_under_load(self) -> float:
+        """Return the cores of the reference machine that the platform needs for the usual load of arriving people.
+
+        With 0, people arrive at a rate only if the user sets a load.
+        """
+        return 0.0
 
     def services(self) -> Services:
         """Return the description's services, with whatever only the clients need."""

@@ -45,6 +45,11 @@ class Logins(PathKind):
         """Whether the platform has logins."""
         return self.component in self.spec.services
 
+    @property
+    def hash_ms(self) -> float:
+        """The CPU time that a login's password hash takes on the reference machine, by the platform's description."""
+        return 0.0
+
     def try_one(self) -> str:
         """Log one user in, and return why that failed; empty if it succeeded."""
         raise NotImplementedError

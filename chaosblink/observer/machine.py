@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -31,6 +32,15 @@ def sample() -> Event:
     took = time.perf_counter_ns() - began
     took = min(took, time.thread_time_ns() - used or took)  # some sandboxes count CPU time only in steps of 10 ms
     return Event(time.monotonic_ns(), MACHINE, {"work_us": round(took / 1e3)})
+
+
+def watched(others: Callable[[], list[Event]] = list) -> list[Event]:
+    """Return two seconds of samples, each after a pause as in a round. `others` adds further events to each."""
+    events = others()
+    for _ in range(21):
+        time.sleep(0.1)
+        events += [sample(), *others()]
+    return events
 
 
 def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:

@@ -19,7 +19,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs import costs, rates
+from chaosblink.runs import rates, trial
 from chaosblink.runs.streams import STARTS_WITHIN
 from chaosblink.waiting import Timeout, until
 
@@ -44,7 +44,7 @@ def measured(target: Target, progress: Callable[[str], None]) -> float:
     Each is measured alone. They may share a bottleneck, so their times for one request are added.
     """
     found = []
-    with costs.trial(target, progress) as spec:
+    with trial.clients(target, progress) as spec:
         steps = {path.path: partial(_of_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)}
         steps |= {path.path: partial(_of_path, spec, path) for path in workload.own_paths(spec)}
         if not steps:

@@ -15,7 +15,7 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.report import highest_load
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.highest_load import Search, Step
-from chaosblink.runs import capacity, costs, rates, resolver, run_folder
+from chaosblink.runs import capacity, rates, resolver, run_folder, trial
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.waiting import Timeout, until
@@ -122,5 +122,5 @@ def _unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
     for name in sorted(hit & {each.component for each in target.instances()}):
         if not (answer := components.of(target, name).redundant()).ok:
             return f"{name} is not redundant: {answer.why}"
-    failing = costs.failing(target, progress)
+    failing = trial.failing(target, progress)
     return f"requests fail on {', '.join(failing)}" if failing else ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data", "if_possible")
+JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data", "if_possible", "baseline_rates")
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
@@ -24,10 +24,8 @@ class Options:
     seed: int | None = _option(None, "--seed", "Seed for all random choices [default: a new one, printed].")
     weakened: bool = _option(False, "--weakened", "Start even if the platform is unhealthy.")
     confirm: bool = _option(False, "--confirm", "Rerun failed experiments; fail only if they fail again.")
-    slow_machine: bool = _option(
-        False, "--slow-machine", "Report missed time limits without failing, for a machine that is too small."
-    )
-    strict: bool = _option(False, "--strict", "Fail if any round is late or not timed.")
+    slow_machine: bool = _option(False, "--slow-machine", "Accept times that are late or not timed, and report them.")
+    strict: bool = _option(False, "--strict", "Repeat no round that the machine left untimed.")
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for this time (30s to 30m).")
     variables: tuple[str, ...] = _option((), "--var", "Set a value of your experiment's configuration (repeatable).")
     var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")
@@ -36,6 +34,8 @@ class Options:
     known: str | None = _option(None, "--known", "A YAML list of known failures, which pass until their dates.")
     deletes_data: bool = _option(False, "--deletes-data", "Accept that most existing data is deleted meanwhile.")
     if_possible: bool = _option(False, "--if-possible", "Leave out named experiments that cannot run here.")
+    baseline_rates: str | None = _option(None, "--baseline-rates", "")
+    """The rates of `--baseline` as JSON, because a Job in a cluster cannot read that folder. `--help` hides it."""
 
     @property
     def needs_all(self) -> bool:

@@ -1,4 +1,4 @@
-"""Chooses the rates of a run's clients from what their operations cost, and keeps them in run.json."""
+"""The rates of a run's clients, as run.json keeps them."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ from chaosblink.judgement.recorded_run import RUN, read_object
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""
+LOCUST = "Locust users"
+"""The name of Locust's load among the rates in figures.json."""
 BUSY_SHARE = 1 / 3
 """A path may have an operation open for this share of the time. It then takes at most a third of one core."""
 SLOWEST = 32
@@ -32,11 +34,9 @@ SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.8 * ROUND_CORES, QUARTER: 0.0}
 """The spare cores from which a pace is worth trying. They leave room for cores that become half as fast."""
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
-DEFAULT_LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0: 22.0}
-"""Locust's requests a second by the spare cores that they need. One process can send each of them."""
-LOWER_LOADS = (10.0, 4.0)
-CHEAP_LOGIN_MS = 300.0
-"""A slower login, as with a strong password hash, leaves no room for the usual load."""
+USUAL_LOAD = 22.0
+"""The requests a second of Locust's arriving people on two cores."""
+NO_CPU = "this machine has little CPU to spare"
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
 """The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
 NOTHING_TO_LOAD = (
@@ -47,7 +47,7 @@ NOTHING_TO_LOAD = (
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """A path's usual interval, and the median time of its operations without other load; None if none succeeded."""
+    """A path's usual interval, and the CPU time that its operations take by design, as a password hash does."""
 
     usual_ms: float
     cost_ms: float | None
@@ -62,7 +62,7 @@ class Rate(Cost):
 
 @dataclass(frozen=True, slots=True)
 class Rates:
-    """The load of one run. `paths` has those that were measured; all others follow `pace`."""
+    """The load of one run. `paths` has those that open connections; all others follow `pace`."""
 
     pace: int = FULL
     users: int = USERS
@@ -77,12 +77,11 @@ class Rates:
     """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
     capacity: float | None = None
     """The requests a second that the platform served without a fault, if the load is a share of them."""
-    takes_arrivals: bool = False
-    """Whether the platform gets one of `DEFAULT_LOADS` if the user sets none."""
-    lower_load: float = 0.0
-    """One of `LOWER_LOADS` instead of the usual load."""
+    people: float = 0.0
+    """The requests a second of Locust's arriving people if the user sets no load; 0 if it has `users` instead."""
     lowered_because: str = ""
-    """Why the load or the pace is lower than the spare cores suggest."""
+    """Why `people` is below the usual load."""
+    from_baseline: bool = False
 
     @property
     def loaded(self) -> list[str]:
@@ -92,16 +91,9 @@ class Rates:
     @property
     def arriving(self) -> float:
         """The requests a second of Locust's arriving people; 0 if it has `users`, who wait for each answer."""
-        if (login := self.paths.get(LOGIN)) is None:
+        if LOGIN not in self.paths:
             return 0.0
-        if self.load:
-            return self.load / len(self.loaded)
-        share = self.lower_load / DEFAULT_LOADS[0] or 1
-        affordable = login.cost_ms is not None and login.cost_ms * share <= CHEAP_LOGIN_MS
-        if not (self.takes_arrivals and affordable) or self.given.keys() & {"users", "logins"}:
-            return 0.0
-        spare = (self.spare_cores or 0) if self.pace == FULL and "pace" not in self.given else 0
-        return self.lower_load or next(load for needed, load in DEFAULT_LOADS.items() if spare >= needed)
+        return self.load / len(self.loaded) if self.load else self.people
 
     @property
     def stated(self) -> str:
@@ -149,28 +141,19 @@ class Rates:
     def at(self, pace: int) -> Rates:
         """Return the rates for another pace. Those that the user has set stay as they are."""
         paced = _rates(self.paths, pace, self.spare_cores, self.given)
-        paced = replace(paced, changes=self.changes, takes_arrivals=self.takes_arrivals, lower_load=self.lower_load)
-        paced = replace(paced, lowered_because=self.lowered_because)
+        paced = replace(paced, changes=self.changes, people=self.people, lowered_because=self.lowered_because)
         return paced.under(self.load, self.capacity) if self.load else paced
 
     @property
     def summary(self) -> str:
         """The rates and the reasons for them, for the terminal and the report."""
         parts = [f"{_per_second(rate)} {_operations(path)}" for path, rate in self.paths.items()]
-        load = f"The load each second is {', '.join(parts)}" if parts else "No path was measured"
+        load = f"The load each second is {', '.join(parts)}" if parts else "No path opens new connections"
         if self.arriving:
             load += f"; Locust sends {round(self.arriving, 1):g} requests, and retries a failed login {RETRIES} times"
         elif LOGIN in self.paths:
             load += f"; Locust has {self._users}"
         return " ".join(f"{sentence}." for sentence in (load, *self._reasons()))
-
-    @property
-    def _why_paced(self) -> str:
-        if self.spare_cores is None:
-            return "the servers' spare CPU is unknown"
-        if self.pace > pace_for(self.spare_cores) and self.lowered_because:
-            return self.lowered_because
-        return "this machine has little CPU to spare"
 
     def _reasons(self) -> Iterator[str]:
         if self.capacity:
@@ -178,23 +161,19 @@ class Rates:
         if self.given:
             yield f"The settings fix these rates: {', '.join(self.given)}"
         yield from self.changes
-        if self.lower_load and self.arriving and not self.load:
-            why = self.lowered_because and f", because {self.lowered_because}"
-            yield f"The load is below the usual {DEFAULT_LOADS[0]:g} requests a second{why}"
-        if self.pace != FULL and "pace" not in self.given and not self.changes:
-            yield f"We probe less often, because {self._why_paced}"
-        if failed := [path for path, rate in self.paths.items() if rate.cost_ms is None]:
-            yield f"The cost of {', '.join(failed)} is unknown, because every attempt failed"
-        lowered = [
-            f"{path} ({rate.cost_ms:.0f} ms)"
-            for path, rate in self.paths.items()
-            if _key(path) not in self.given and rate.interval_ms > rate.usual_ms * self.pace
-            if not (self.load and path.startswith(OWN_PATH))
-        ]
-        if lowered:
-            yield f"Slow operations lowered the rate of {', '.join(lowered)}"
+        yield from ["The rates are those of the baseline"] if self.from_baseline else self._why_lower()
         if (login := self.paths.get(LOGIN)) and login.interval_ms > login.usual_ms * HALF:
             yield f"An outage of logins under {round(login.interval_ms / 1000, 1):g} s can be missed"
+
+    def _why_lower(self) -> Iterator[str]:
+        if self.lowered_because and not self.load:
+            yield f"The load is below the usual {USUAL_LOAD:g} requests a second, because {self.lowered_because}"
+        if self.pace != FULL and "pace" not in self.given and not self.changes:
+            why = "the servers' spare CPU is unknown" if self.spare_cores is None else NO_CPU
+            yield f"We probe less often, because {why}"
+        login = self.paths.get(LOGIN)
+        if login and "logins" not in self.given and login.interval_ms > login.usual_ms * self.pace:
+            yield f"Logins are rarer, to allow for a password hash of {login.cost_ms:.0f} ms (`bcrypt_cost`)"
 
     def facts(self) -> dict[str, Any]:
         """Return the entry of run.json."""
@@ -209,6 +188,38 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
     stated = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
     pace = int(stated.get("pace", HALF if spare_cores is None else pace_for(spare_cores)))
     return _rates(costs, pace, spare_cores, stated)
+
+
+def like(baseline: Mapping[str, str], own: Rates) -> Rates:
+    """Return `own` with the rates that a baseline's figures state. Those that the user has set stay as they are."""
+
+    def stated(name: str, pattern: str, usual: float) -> float:
+        found = re.fullmatch(pattern.replace("N", r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"), baseline.get(name, ""))
+        return float(found[1]) if found else usual
+
+    paths = {
+        path: rate
+        if _key(path) in own.given
+        else replace(rate, interval_ms=stated(path, "every N ms", rate.interval_ms))
+        for path, rate in own.paths.items()
+    }
+    pace = int(own.given.get("pace", stated("pace", "([124])", own.pace)))
+    found = replace(own, paths=paths, pace=pace, think_s=_think_s(paths), from_baseline=True)
+    if "users" in own.given:
+        return found
+    if users := stated(LOCUST, "N", 0):
+        return replace(found, users=int(users), people=0.0)
+    if not (load := min(stated(LOCUST, "arriving with N requests a second", 0), MOST_LOAD)):
+        return found
+    if own.people:
+        return replace(found, people=load)
+    return found.under(load) if own.loaded and "requests" not in own.given else found
+
+
+def share_in(baseline: Mapping[str, str]) -> str | None:
+    """Return a baseline's `--load` if that was a share of the capacity."""
+    found = re.fullmatch(r"arriving with about ([1-9][0-9]?|100) % of the capacity", baseline.get(LOCUST, ""))
+    return f"{found[1]}%" if found else None
 
 
 def read_load(text: str) -> tuple[float, bool]:
@@ -239,8 +250,11 @@ def _rates(costs: Mapping[str, Cost], pace: int, spare_cores: float | None, stat
         paths[path] = Rate(cost.usual_ms, cost.cost_ms, interval_ms)
     login = paths.get(LOGIN)
     slowed = login.interval_ms > login.usual_ms if login else pace != FULL
-    think_s = max(THINK_S, login.interval_ms / 1000) if login else THINK_S
-    return Rates(pace, int(stated.get("users", 1 if slowed else USERS)), think_s, paths, spare_cores, stated)
+    return Rates(pace, int(stated.get("users", 1 if slowed else USERS)), _think_s(paths), paths, spare_cores, stated)
+
+
+def _think_s(paths: Mapping[str, Rate]) -> float:
+    return max(THINK_S, paths[LOGIN].interval_ms / 1000) if LOGIN in paths else THINK_S
 
 
 def of_run(run: Path) -> Rates:
@@ -249,7 +263,7 @@ def of_run(run: Path) -> Rates:
 
 
 def for_all_sets(path: str) -> str:
-    """Return `STORE/fresh` for `STORE-2/fresh`: the sets of a store share one measurement."""
+    """Return `STORE/fresh` for `STORE-2/fresh`: the sets of a store share one rate."""
     return f"{store_of(path).partition('-')[0]}/{kind_of(path)}"
 
 
@@ -261,7 +275,7 @@ def _paced(usual_ms: float, pace: int) -> int:
 
 
 def _easy_interval(cost: Cost, pace: int) -> float:
-    """Double the interval until the path is idle for most of it. Such coarse steps give most runs equal rates."""
+    """Double the interval until the path is idle for most of it."""
     factor = _paced(cost.usual_ms, pace)
     while factor < SLOWEST and (cost.cost_ms or 0) > BUSY_SHARE * cost.usual_ms * factor:
         factor *= 2
@@ -269,7 +283,7 @@ def _easy_interval(cost: Cost, pace: int) -> float:
 
 
 def _key(path: str) -> str:
-    """Return the key of `rates` that sets a measured path."""
+    """Return the key of `rates` that sets a path's rate."""
     if path == LOGIN:
         return "logins"
     return "connections" if kind_of(path) == "fresh" else "requests"

@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 import click
+import msgspec
 
 from chaosblink import plugins
 from chaosblink.clients.locust import USERS
@@ -27,7 +28,7 @@ from chaosblink.report.publish import render
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import (
     capacity,
-    costs,
+    default_load,
     for_pytest,
     load_search,
     plan,
@@ -221,7 +222,7 @@ class Session:
         facts |= {ASKED_FOR: [*self._chosen]} if options.needs_all else {}
         facts["experiments"] = [each.name for each in possible]
         loses_a_node = any(each.takes_a_node for each in possible)
-        self._rates = _rates(target, folder, progress, options.load, loses_a_node) if possible else rates.Rates()
+        self._rates = _rates(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
         offered = {scope.OFFERED: resolver._count_offered(target, chosen)}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load | offered)
@@ -353,12 +354,15 @@ def _can_repeat(chosen: Experiment) -> bool:
 
 
 def _rates(
-    target: Target, folder: Path | None, progress: Progress, load: str | None = None, loses_a_node: bool = False
+    target: Target, folder: Path | None, progress: Progress, options: Options, loses_a_node: bool
 ) -> rates.Rates:
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
-    found = costs.measured_rates(target, progress, loses_a_node)
+    found, load = default_load.of(target, loses_a_node), options.load
+    if options.baseline_rates:
+        baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
+        found, load = rates.like(baseline, found), load or rates.share_in(baseline)
     if load is not None:
         number, is_share = rates.read_load(load)
         most = capacity.measured(target, progress) if is_share else None

@@ -66,7 +66,7 @@ eventrelay:
     # zitadel.config.events of the owner's document: batches of 100 events or 1 s.
     EVENTS_BATCH_SIZE: "100"
     EVENTS_BATCH_MS: "1000"
-# The load of a run. It measures the platform and chooses what is not set here (docs/reference/configuration.md#rates).
+# The load of a run. What is not set here follows from the machine (docs/reference/configuration.md#rates).
 # logins, connections (new ones to a store): a second; users: of Locust; pace: 1, 2 or 4 times all other intervals.
 rates: {}
 # false leaves out the servers below that are part of it

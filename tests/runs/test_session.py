@@ -52,7 +52,7 @@ class Rounds:
 def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
-    monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.default_load, "of", lambda *_: run.rates.Rates())
     monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(attempts, "due", lambda *_: {})
     return made

@@ -12,6 +12,7 @@ ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
 """Further values of the account; the first one selects ZITADEL's way to log in."""
 LOGIN = ("login", "login_service")
 """The settings that choose one of ZITADEL's ways to log in."""
+BCRYPT_COST = "bcrypt_cost"
 ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
 
 
@@ -24,6 +25,7 @@ class IdentityEntry(Entry):
         "login_service": Setting(
             "a Service and its port, as in zitadel-login:3000", r"[a-z0-9][a-z0-9.-]*:\d{1,5}", is_endpoint=True
         ),
+        BCRYPT_COST: Setting("a number from 4 to 31", r"[4-9]|[12]\d|3[01]"),
     }
     needs_account = True
     account = ("username", "password", "client_id")

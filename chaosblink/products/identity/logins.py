@@ -12,6 +12,7 @@ from chaosblink.clients.paths import Logins
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation
 from chaosblink.products.identity import openid, sessions, trial
+from chaosblink.products.identity.entry import BCRYPT_COST
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import LoginPath, login_once
 from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
@@ -19,6 +20,8 @@ from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 FAILURES = (LoginFailed, aiohttp.ClientError, OSError, TimeoutError)
 WITHIN_S = 5.0
 """Seconds for a single login."""
+USUAL_COST, USUAL_HASH_MS = 12, 250.0
+"""The cost of bcrypt that is assumed if a platform states none, and its time. Each step doubles that."""
 
 
 class IdentityLogins(Logins):
@@ -39,6 +42,11 @@ class IdentityLogins(Logins):
     @cached_property
     def _sessions(self) -> sessions.Checks:
         return sessions.of(self.spec)
+
+    @property
+    def hash_ms(self) -> float:
+        settings = self.spec.services[self.component].settings if self.offered else {}
+        return round(USUAL_HASH_MS * 2.0 ** (int(settings.get(BCRYPT_COST, USUAL_COST)) - USUAL_COST), 1)
 
     def try_one(self) -> str:
         try:

@@ -48,15 +48,6 @@ def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
     assert not brake.lets_through(61 * SECOND, 500)
 
 
-def test_the_default_load_follows_the_machine_and_spares_other_platforms() -> None:
-    def ours(spare: float, login_ms: float = 20, **given: int) -> rates.Rates:
-        return replace(rates.chosen({"login": rates.Cost(200, login_ms)}, spare, {"rates": given}), takes_arrivals=True)
-
-    assert [ours(spare).arriving for spare in (0, 1, 3, 60)] == [22, 22, 44, 176]
-    assert ours(60).at(rates.QUARTER).arriving == 22
-    assert ours(3, users=5).arriving == ours(3, 900).arriving == rates.chosen(COSTS, 60, {}).arriving == 0
-
-
 def test_a_load_that_cannot_be_sent_as_stated_is_refused() -> None:
     for chosen, why in (
         (rates.chosen({}, 3, {}), "needs logins or an application"),

@@ -122,3 +122,16 @@ def test_the_users_own_account_is_left_alone(shop, monkeypatch):
     result = CliRunner().invoke(main, ["set-up", "--context", "mine", "--namespace", "shop"])
     assert yaml.safe_load(result.stdout)["identity"]["secret"] == "chaosblink-identity"
     assert shop.written == []
+
+
+@pytest.mark.parametrize(
+    ("settings", "cost"),
+    [
+        (["BCRYPT_COST=4"], "4"),
+        (["ZITADEL_SYSTEMDEFAULTS_PASSWORDHASHER_HASHER_COST=11", "PasswordHasher: {Hasher: {Cost: 10}}"], "11"),
+        (["SystemDefaults:\n  PasswordHasher:\n    Hasher:\n      Cost: 10\n"], "10"),
+        (["SystemDefaults:\n  SecretHasher:\n    Hasher:\n      Cost: 4\n"], "14"),
+    ],
+)
+def test_the_cost_of_the_password_hash_is_read_from_the_pod(settings, cost):
+    assert _zitadel.bcrypt_cost(settings) == cost

@@ -7,6 +7,7 @@ import os
 import platform
 import resource
 import subprocess
+import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -18,6 +19,7 @@ import psutil
 from blinkchamber.components.identity import runs_program
 from chaosblink.environment import for_tools
 from chaosblink.limits import _real_cores, allowed_cores, control_groups, numbers_in
+from chaosblink.observer.machine import watched
 
 GIB = 2**30
 
@@ -33,6 +35,7 @@ class Machine:
     """Memory that is not in use now."""
     processes: float = math.inf
     """How many more processes and threads may be started."""
+    is_slow: bool = False
 
 
 class Size(NamedTuple):
@@ -120,6 +123,7 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
     chosen = fitting(target, machine, runs_program(values))
     missing = [part for part in PARTS if not chosen[part]["enabled"] and not values[part]["enabled"]]
     has = f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
+    has = f"a slow machine, worth {has}" if machine.is_slow else has
     if not missing and not all(part["enabled"] for part in chosen.values()):
         return f"{has}: too little to time failovers with every part"
     if not missing:
@@ -149,6 +153,14 @@ def here(root: Path = Path("/")) -> Machine:
         for most in numbers_in(group / "pids.max"):
             processes = min(processes, most - sum(numbers_in(group / "pids.current")))
     return Machine(min(allowed_cores(root), _real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
+
+
+def at_its_speed(machine: Machine) -> Machine:
+    """Return a slow machine with as many cores of the reference machine as its own are worth."""
+    from chaosblink.judgement.slowness import SLOW, Slowness  # the checkers are slow to import
+
+    slowness = Slowness(watched()).between(0, sys.maxsize)
+    return replace(machine, cores=round(machine.cores / slowness, 1), is_slow=True) if slowness >= SLOW else machine
 
 
 def _engines_machine() -> Machine:

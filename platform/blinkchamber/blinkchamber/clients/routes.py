@@ -64,6 +64,7 @@ def services_of_users(target: Target) -> Services:
     login = login_route(target)
     settings = {name: getattr(login, name) for name in ("host", *credentials.IDS)}
     settings |= {"seeded_users": str(login.users), "has_forms": "yes" if login.forms else "no"}
+    settings["bcrypt_cost"] = str(target.settings["zitadel"]["env"]["BCRYPT_COST"])
     files = {"ca.crt": login.ca_file, "password": login.password_file}
     tokens = {"login_client_token": login.login_client_token_file, "api_secret": login.api_secret_file}
     found = {"identity": Service(login.address, login.port, settings, files | tokens)}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import secrets
 import time
 from collections.abc import Iterator
@@ -22,6 +23,7 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.platforms.platform_file import Part
+from chaosblink.products.identity.entry import BCRYPT_COST
 from chaosblink.products.identity.server import discovery
 from chaosblink.products.identity.trial import USERS_AT_ZITADEL
 from chaosblink.waiting import require
@@ -41,6 +43,8 @@ NO_ADMINISTRATOR = (
     "{{Machine: {{Username: iam-admin, Name: Admin}}, MachineKey: {{Type: 1}}}} before the first installation; "
     "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
 )
+_COST = re.compile(r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b")
+_DEFAULT_COST = "14"
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +105,18 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
         account = setup.run(*_users(api, part.namespace), zitadel_setup.in_days(TOKEN_DAYS))
     account |= _secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
     _secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
-    return {"secret": ACCOUNT, "issuer": issuer}
+    cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *_pods.mounted(api, server)])
+    return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: int(cost)}
+
+
+def _variables(server: Member) -> list[str]:
+    boxes = (server.pod or {})["spec"]["containers"]
+    return [f"{each['name']}={each.get('value')}" for box in boxes for each in box.get("env") or []]
+
+
+def bcrypt_cost(settings: list[str]) -> str:
+    """Return the cost of the password hash in the first of these variables and files that sets it."""
+    return next((found[1] for found in map(_COST.search, settings) if found), _DEFAULT_COST)
 
 
 def revoke(api: Api, part: Part, held: dict[str, str]) -> None:

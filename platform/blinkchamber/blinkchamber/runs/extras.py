@@ -70,8 +70,8 @@ class PlatformExtras(Extras):
         further = [name for name, server in self.target.settings.get("servers", {}).items() if server.get("part")]
         return ["edge", "eventrelay", *further]
 
-    def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
-        return True
+    def cores_under_load(self) -> float:
+        return 0.8 if runs_program(self.target.settings) else 0.45
 
     def services(self) -> Services:
         return self.target.services() | routes.services_of_users(self.target)

@@ -38,7 +38,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     """Bring a local platform up and wait until every component is redundant; a failure leaves only the logs."""
     check_system()
     began = time.monotonic()
-    machine = capacity.here()
+    machine = capacity.at_its_speed(capacity.here())
     parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))
     values = load_values((json.dumps(parts), *overrides))
     if why := capacity.too_small(machine, values):

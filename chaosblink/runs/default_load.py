@@ -1,0 +1,83 @@
+"""Chooses a run's load from the machine and from what is deployed.
+
+Nothing here times the platform, because a slow release must not earn a lighter load.
+"""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import psutil
+
+from chaosblink import plugins
+from chaosblink.clients import extras, workload
+from chaosblink.clients.paths import logins_of
+from chaosblink.judgement.slowness import Slowness
+from chaosblink.limits import allowed_cores
+from chaosblink.observer import machine
+from chaosblink.platforms import Target
+from chaosblink.platforms.kubernetes import names
+from chaosblink.runs import rates, specs, trial
+from chaosblink.runs.rates import Cost, Rates
+
+KUBERNETES_CORES = 0.7
+"""The cores of the reference machine that Kubernetes itself takes on kind, where all nodes share one machine."""
+LOGINS_PER_SECOND = 6
+"""The logins of the usual load, including those that catch up after an outage. Each computes one password hash."""
+LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
+"""Locust's requests a second by the spare cores that they need. One process can send each of them."""
+LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
+_CORES_FOR_THE_LOW_LOAD = 0.5
+_CORES_FOR_A_BOOT = 4
+"""A lost node of kind boots again with all its pods, which fills fewer cores than these under the usual load."""
+_COSTLIEST_HASH_MS = 300.0
+"""A costlier password hash leaves no room for the usual load."""
+
+
+def of(target: Target, loses_a_node: bool = False) -> Rates:
+    """Return the rates for a platform on this machine, except where its settings state them."""
+    spec = workload.clients(target, "rates", Path(), [])
+    hash_ms = logins_of(spec).hash_ms
+    costs = {
+        trial.name(path): Cost(path.interval_ms, hash_ms if path.path == rates.LOGIN else None)
+        for path in trial.connecting(spec)
+    }
+    if not (names.in_pod() or any(map(target.whereabouts, target.instances()))):
+        return rates.chosen(costs, None, target.settings)
+
+    slow, needs = slowness(target), extras.of(target).cores_under_load()
+    cores = allowed_cores() / slow
+    spare = cores - (needs and needs + LOGINS_PER_SECOND * hash_ms / 1000)
+    if names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
+        spare = min(spare - (needs and KUBERNETES_CORES), rates.ROUND_CORES)
+    found = rates.chosen(costs, round(max(0.0, spare), 2), target.settings)
+    if not needs or found.given.keys() & {"users", "logins"}:
+        return found
+    boots_here = loses_a_node and names.in_pod() and (psutil.cpu_count() or 1) < _CORES_FOR_A_BOOT
+    return _with_arrivals(found, cores, hash_ms, boots_here)
+
+
+def _with_arrivals(found: Rates, cores: float, hash_ms: float, boots_here: bool) -> Rates:
+    """Return the rates with people who arrive. Locust keeps its users if even the low load is too many hashes."""
+    if hash_ms * LOW_LOAD / rates.USUAL_LOAD > _COSTLIEST_HASH_MS:
+        return found
+    fitting = next((load for needed, load in LOADS.items() if (found.spare_cores or 0) >= needed), LOW_LOAD)
+    limits = [
+        (hash_ms > _COSTLIEST_HASH_MS, LOW_LOAD, "the password hash is costly"),
+        (boots_here, LOW_LOAD, "a lost node boots again on the same cores"),
+        ("pace" in found.given, rates.USUAL_LOAD, ""),
+        (cores < _CORES_FOR_THE_LOW_LOAD, LOWEST_LOAD, rates.NO_CPU),
+        (True, fitting, rates.NO_CPU),
+    ]
+    load, why = next((load, why) for applies, load, why in limits if applies)
+    return replace(found, people=load, lowered_because=why if load < rates.USUAL_LOAD else "")
+
+
+def slowness(target: Target) -> float:
+    """Return the machine's slowness, at least 1. Other programs add to it, but the platform's own processes do not."""
+    spec = specs.observer(target, Path(), [])
+    samplers = [kind(spec) for kind in plugins.every("samplers").values()] if spec.processes else []
+    events = machine.watched(lambda: [event for each in samplers for event in each.sample()])
+    return max(1.0, Slowness(events).between(0, sys.maxsize))

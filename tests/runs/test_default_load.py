@@ -1,0 +1,145 @@
+"""A run's load depends on its machine, its deployment and its baseline, and never on the platform's speed."""
+
+import json
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink.history import MACHINE, Event
+from chaosblink.instances import Service
+from chaosblink.platforms import Target
+from chaosblink.report import conditions
+from chaosblink.runs import default_load, rates, run
+from chaosblink.runs.options import Options
+
+STAND_IN, ZITADEL, NO_ARRIVALS = 0.45, 0.8, 0.0
+
+
+class Unreachable(Target):
+    """A platform without any address, so that a request to it would be an error."""
+
+    def __init__(self, needs=STAND_IN, cost="4", settings=None, local=True, paths=()):
+        self.settings, self._needs, self._local = settings or {}, needs, local
+        self._services = {"identity": Service(settings={"bcrypt_cost": cost} if cost else {})}
+        self._services |= {f"http-{name}": Service(settings={"url": "http://web.invalid/"}) for name in paths}
+
+    def instances(self, _component=None):
+        return [SimpleNamespace(name="db", component="nothing")]
+
+    def whereabouts(self, _instance):
+        return {"directory": "/nowhere"} if self._local else {}
+
+    def extras(self):
+        return SimpleNamespace(cores_under_load=lambda: self._needs, services=lambda: self._services, secrets="")
+
+
+@pytest.fixture
+def machine(monkeypatch):
+    def become(cores, slowness=1.0, in_pod=False):
+        monkeypatch.setattr(default_load, "allowed_cores", lambda: cores)
+        monkeypatch.setattr(default_load.psutil, "cpu_count", lambda: cores)
+        monkeypatch.setattr(default_load, "slowness", lambda _: slowness)
+        monkeypatch.setattr(default_load.names, "in_pod", lambda: in_pod)
+
+    return become
+
+
+@pytest.mark.parametrize(
+    ("cores", "slowness", "in_pod", "needs", "pace", "load"),
+    [
+        (2, 1, False, STAND_IN, 2, 22),
+        (2, 2, False, STAND_IN, 4, 22),
+        (2, 3, False, STAND_IN, 4, 10),
+        (2, 5, False, STAND_IN, 4, 4),
+        (2, 1, False, ZITADEL, 2, 22),
+        (2, 2, False, ZITADEL, 4, 10),
+        (4, 1, False, STAND_IN, 1, 44),
+        (32, 1, False, ZITADEL, 1, 176),
+        (2, 1, True, STAND_IN, 2, 22),
+        (2, 2, True, STAND_IN, 4, 10),
+        (32, 1, True, STAND_IN, 2, 22),
+        (1, 1, True, NO_ARRIVALS, 2, 0),
+    ],
+)
+def test_the_load_follows_the_machine(machine, cores, slowness, in_pod, needs, pace, load):
+    machine(cores, slowness, in_pod)
+    found = default_load.of(Unreachable(needs))
+    assert (found.pace, found.arriving) == (pace, load)
+    assert ("usual 22 requests a second, because this machine has little" in found.summary) == (0 < load < 22)
+
+
+@pytest.mark.parametrize(("cores", "load"), [(2, 10), (4, 22)])
+def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
+    machine(cores, in_pod=True)
+    assert default_load.of(Unreachable(), loses_a_node=True).arriving == load
+
+
+@pytest.mark.parametrize(
+    ("cores", "cost", "interval_ms", "load"),
+    [(2, "12", 800, 10), (8, "12", 800, 44), (8, "13", 1600, 10), (8, "14", 3200, 0)],
+)
+def test_a_costly_password_hash_gets_fewer_logins(machine, cores, cost, interval_ms, load):
+    machine(cores)
+    found = default_load.of(Unreachable(cost=cost))
+    assert (found.paths["login"].interval_ms, found.arriving) == (interval_ms, load)
+
+
+def test_servers_elsewhere_get_careful_rates_that_can_still_time_an_outage(machine):
+    machine(64)
+    found = default_load.of(Unreachable(NO_ARRIVALS, cost="", local=False, paths=["cart"]))
+    assert ([rate.interval_ms for rate in found.paths.values()], found.users, found.arriving) == ([800, 400], 1, 0)
+
+
+def test_a_stated_pace_gets_the_usual_load_on_any_machine(machine):
+    for cores in (0.4, 64):
+        machine(cores)
+        assert default_load.of(Unreachable(settings={"rates": {"pace": 1}})).arriving == 22
+
+
+def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
+    samples = [Event(at, MACHINE, {"work_us": 2700 if at else 900}) for at in range(9)]
+    monkeypatch.setattr(default_load.specs, "observer", lambda *_: SimpleNamespace(processes={}))
+    monkeypatch.setattr(default_load.machine, "watched", lambda _: samples)
+    assert default_load.slowness(Unreachable()) == 3
+
+
+def stated(chosen):
+    """Return the rates as figures.json has them."""
+    return conditions.load(SimpleNamespace(facts_with_shards=[chosen.facts()]))
+
+
+def with_baseline(baseline, target, load=None):
+    return run._rates(target, None, print, Options(load=load, baseline_rates=json.dumps(stated(baseline))), False)
+
+
+@pytest.mark.parametrize("load", [None, "60"])
+@pytest.mark.parametrize("deployed", [{}, {"needs": NO_ARRIVALS}, {"needs": 0, "paths": ["cart"]}, {"cost": "14"}])
+@pytest.mark.parametrize(("then", "now"), [(8, 0.7), (0.7, 8)])
+def test_a_run_takes_the_rates_of_its_baseline(machine, then, now, deployed, load):
+    machine(then)
+    baseline = run._rates(Unreachable(**deployed), None, print, Options(load=load), False)
+    machine(now)
+    found = with_baseline(baseline, Unreachable(**deployed))
+    assert (stated(found), found.arriving) == (stated(baseline), baseline.arriving)
+    assert "The rates are those of the baseline" in found.summary
+
+
+def test_the_users_rates_win_over_those_of_the_baseline(machine):
+    machine(2)
+    baseline = default_load.of(Unreachable())
+    assert with_baseline(baseline, Unreachable(), load="50").arriving == 50
+    assert with_baseline(baseline, Unreachable(settings={"rates": {"logins": 1}})).paths["login"].interval_ms == 1000
+
+
+def test_a_baseline_at_a_share_of_the_capacity_gives_that_share(machine, monkeypatch):
+    machine(2)
+    monkeypatch.setattr(run.capacity, "measured", lambda *_: 300.0)
+    assert with_baseline(default_load.of(Unreachable()).under(100, 200), Unreachable()).arriving == 150
+
+
+def test_rates_that_a_baseline_does_not_state_clearly_are_chosen_anew(machine):
+    machine(2)
+    own = default_load.of(Unreachable())
+    unclear = {"login": "every 0 ms", "pace": "2 or 4", "Locust users": "many"}
+    assert rates.like(unclear, own) == replace(own, from_baseline=True)
