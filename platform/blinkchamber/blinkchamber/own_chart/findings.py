@@ -12,6 +12,7 @@ from blinkchamber.runs import _suite_results
 from chaosblink import text_files
 from chaosblink.cli import _conformance
 from chaosblink.judgement.recorded_run import RUN
+from chaosblink.judgement.rule_results import FAIL, UNKNOWN
 from chaosblink.platforms._charts import identity
 from chaosblink.report._readiness import Readiness
 from chaosblink.report.publish import publish
