@@ -165,7 +165,7 @@ def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
             named = replace(unread, cluster=found.name or shown)
             try:
                 judged = _judged(name, None, _from_address.parts_of(found), found.variables, named)
-                lone = _from_address.lone_server(source, found)
+                lone = found.lone_server
                 yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
             except PlatformError as error:
                 yield replace(named, error=str(error))

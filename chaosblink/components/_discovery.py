@@ -57,6 +57,8 @@ class Cluster:
     """The secrets that the entries expect in variables. They may have come from elsewhere."""
     error: str = ""
     """Why it has no entries. The other clusters behind the same address are read anyway."""
+    lone_server: str = ""
+    """The host and port that were asked, if they are one member's own."""
 
 
 class Product(Protocol):

@@ -41,7 +41,7 @@ def clusters(address: str) -> list[Cluster]:
         answers = [pool.submit(_behind_each_host, product, url) for product, url in readings]
     for answer in answers:
         if not isinstance(answer.exception(), ConnectionError):
-            return answer.result()
+            return [replace(each, lone_server=_lone_server(readings[0][1].hosts, each)) for each in answer.result()]
     reasons = ", and ".join(str(answer.exception()) for answer in answers)
     step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
     step = "use the name that is in its certificate" if "mismatch" in reasons else step
@@ -72,11 +72,9 @@ def _addresses(cluster: Cluster) -> set[str]:
     return set((store.get("machines") or store.get("processes", {})).values())
 
 
-def lone_server(address: str, cluster: Cluster) -> str:
-    """Return an address's host and port if those are one member's own, and so no way to survive its failure."""
+def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
     listed = (entry.get("machines") or entry.get("processes", {}) for entry in cluster.content.values())
     members = [Member(name, *entrances(place)[0]) for each in listed for name, place in each.items()]
-    hosts = _readings(address)[0][1].hosts
     return authority(*hosts[0]) if len(hosts) == 1 and is_a_member(*hosts[0], members) else ""
 
 

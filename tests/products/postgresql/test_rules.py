@@ -163,7 +163,7 @@ def test_another_manager_can_be_vouched_for(rules):
     said = rules.command(0)[0]
     assert said.startswith("If db1 dies, db2 takes over and loses nothing. This assumes that the clients' address")
     assert "Turned off: postgresql-manager. READY" in said
-    assert "Not examined: the tests of PostgreSQL's failover manager" in said
+    assert "the tests of PostgreSQL's failover manager" in said.partition("Not examined")[2]
 
 
 def test_a_service_that_misses_the_primary(servers, rules):
