@@ -50,6 +50,7 @@ def test_only_an_application_that_commits_before_it_answers_is_kept(tmp_path, ca
     with on_loopback(tmp_path) as (content, sentinels), shop(sentinels, commits_first) as url:
         until_steady(sentinels)
         content["redis"]["may_lose"] = "2s"
+        content["rules_off"] = {"redis-persistence": "A killed master stays down until a replica leads."}
         orders = {"url": url, "headers": {"Authorization": "Bearer env:SHOP_TOKEN"}, "body": {"id": "{id}"}}
         content["paths"] = {"orders": orders | {"status": 201, "read_back": f"{url}/{{id}}"}}
         done, folder, verdicts = one_round(written(tmp_path, content), "redis-master-kill")
