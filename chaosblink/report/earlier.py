@@ -17,7 +17,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import _readiness, checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.not_timed import about_data
-from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
+from chaosblink.judgement.recorded_run import ASKED_FOR, RUN, SHARDS, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report._overview import stated_load
@@ -269,8 +269,8 @@ def check_comparable(compared: Comparison) -> None:
 
 def _names_experiments(folder: Path) -> bool:
     """Return whether the user chose a run's experiments, and so left out the baseline's other ones on purpose."""
-    options = read_object(folder / RUN, {}).get("options")
-    return isinstance(options, dict) and bool(options.get("experiments"))
+    facts = read_object(folder / RUN, {})
+    return SHARDS not in facts and any(name in (facts.get("options") or ()) for name in (ASKED_FOR, "if_possible"))
 
 
 def _runs_before(folder: Path, own: Snapshot) -> list[Path]:

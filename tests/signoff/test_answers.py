@@ -56,7 +56,7 @@ def test_a_slower_machine_may_explain_a_doubled_time(tmp_path):
     assert "CANNOT TELL: kill/0: the machine explains the change" in said
 
 
-@pytest.mark.parametrize(("options", "codes"), [("{}", [2]), ('{"experiments": ["kill"]}', [])])
+@pytest.mark.parametrize(("options", "codes"), [('{"experiments": ["kill"]}', [2]), ('{"asked_for": ["kill"]}', [])])
 def test_a_run_may_lack_an_experiment_of_its_baseline_only_if_it_names_its_own(tmp_path, options, codes):
     new = run(SOUND)
     more = {"pause/0": replace(new.figures["kill/0"], experiment="pause")}
