@@ -17,6 +17,8 @@ from blinkchamber.cli import deploy
 from blinkchamber.cluster import release
 from blinkchamber.local.layout import load_values
 from blinkchamber.runs import platform_life
+from chaosblink.history import MACHINE, Event
+from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.platforms import PlatformError
 
 GIB = 2**30
@@ -204,3 +206,10 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
     monkeypatch.setattr("psutil.cpu_count", lambda **_: 10)
     monkeypatch.setattr("subprocess.check_output", lambda *_, **__: b"4 8589934592\n")
     assert capacity.here() == capacity.Machine(4, 8)
+
+
+@pytest.mark.parametrize(("slowness", "kept"), [(2, list(PARTS)), (3, [])])
+def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
+    samples = [Event(at, MACHINE, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
+    monkeypatch.setattr(capacity, "watched", lambda: samples)
+    assert parts("local", capacity.at_its_speed(Machine(2, 8)).cores, 8) == kept

@@ -57,8 +57,8 @@ class Case:
 CASES = {
     "kept": Case(0, "KEPT", signs=True),
     "late": Case(1, "BROKEN", "1 broken", LATE),
-    "not timed": Case(0, "INCONCLUSIVE", "not timed", UNTIMED),
-    "strict": Case(1, "INCONCLUSIVE", "must time every promise", UNTIMED, replace(STRICT, confirm=True)),
+    "not timed": Case(2, "INCONCLUSIVE", "not timed", UNTIMED),
+    "strict": Case(2, "INCONCLUSIVE", "not timed", UNTIMED, replace(STRICT, confirm=True)),
     "nothing judged": Case(1, "UNKNOWN", "no promise was kept", dict.fromkeys((TIME, DATA, FAULT), "not run")),
     "slow machine": Case(0, "BROKEN", "--slow-machine ignores it", LATE, SLOW),
     "slow machine, unknown": Case(1, "UNKNOWN", "", {TIME: "unknown"}, SLOW),
@@ -81,7 +81,7 @@ CASES = {
     "known": Case(0, "BROKEN", "without a ceiling", LOST, listed(DATA), signs=True),
     "at the ceiling": Case(0, "BROKEN", "up to 1,005 ms", LATE, listed(TIME, ceiling="1.005s"), signs=True),
     "above it": Case(1, "BROKEN", "its ceiling is 1,004 ms", LATE, replace(listed(TIME, ceiling=1004), confirm=True)),
-    "not timed above it": Case(1, "INCONCLUSIVE", "its ceiling is 1,004 ms", UNTIMED, listed(TIME, ceiling=1004)),
+    "not timed above it": Case(2, "INCONCLUSIVE", "its ceiling is 1,004 ms", UNTIMED, listed(TIME, ceiling=1004)),
     "known and new": Case(1, "BROKEN", "still fails because", LOST | LATE, listed(DATA)),
     "known elsewhere": Case(1, "BROKEN", "not part of this run", LOST, listed(f"{OTHER}/{DATA}")),
     "known, but unread": Case(1, "UNKNOWN", "", {DATA: "unknown"}, listed(DATA, verdict="unknown")),
@@ -113,7 +113,7 @@ def ran(tmp_path, monkeypatch, key):
     cache = jinja2.FileSystemBytecodeCache(key.parent)
     monkeypatch.setattr(jinja2, "Environment", partial(jinja2.Environment, bytecode_cache=cache))
     monkeypatch.setattr(verdicts, "judge_experiment", judged)
-    monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.default_load, "of", lambda *_: run.rates.Rates())
     monkeypatch.setattr(run, "rollback", lambda _: [])
     monkeypatch.setattr(promises, "load", lambda *_: [*PROMISES])  # reading all of them takes long
     target = Target()
@@ -268,9 +268,9 @@ def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     assert said in entry.excess({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
 
 
-@pytest.mark.parametrize(("name", "tag"), [("not timed", "skipped"), ("strict", "failure"), ("too small", "failure")])
-def test_junit_names_what_was_not_timed_and_why_that_fails_the_run(ran, name, tag):
+@pytest.mark.parametrize("name", ["not timed", "too small"])
+def test_junit_names_what_was_not_timed_and_why_that_fails_the_run(ran, name):
     ran(CASES[name])
     [told] = ElementTree.parse("run/junit.xml").iterfind(".//testcase/*")
-    assert (told.tag, told.get("message")) == (tag, "not timed: as seen")
+    assert (told.tag, told.get("message")) == ("failure", "not timed: as seen")
     assert CASES[name].shown in told.text
