@@ -66,6 +66,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
 
     Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
+    from chaosblink.judgement import inventory
     from chaosblink.report import highest_load
     from chaosblink.report.comparison_view import doubt, lines
     from chaosblink.report.earlier import check_distinct, snapshot_of
@@ -79,6 +80,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
         is_lighter = now.highest < comparison.LIGHTER * before.highest
         _end_comparison(["the highest load"] if is_worse else [], lighter if is_lighter else "")
     check_distinct(old, new)
+    inventory.check_whole(new)
     compared = comparison.compare(snapshot_of(old), snapshot_of(new), partial)
     if not compared.refused or everything:
         _print(*lines(compared, everything))

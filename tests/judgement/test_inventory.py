@@ -84,10 +84,11 @@ def test_every_file_that_is_judged_is_listed(whole: Path, tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("name", [SUITES, "promises.json", "circumstances.json"])
-def test_no_command_passes_a_run_that_has_lost_a_file(run: Path, keys: Path, name: str) -> None:  # noqa: F811
+def test_no_command_passes_a_run_that_has_lost_a_file(whole: Path, run: Path, keys: Path, name: str) -> None:  # noqa: F811
     (run / name).unlink()
     missing = f"{name} is missing"
     call(2, "sign", run, "--key", keys / "own")
+    assert missing in call(2, "compare", whole, run)
     assert missing in call(2, "combine", run, "--into", run.with_name("all"))
     assert missing in call(1 if name == SUITES else 2, "report", run)
     assert missing in call(2, "sign", run, "--key", keys / "own")
