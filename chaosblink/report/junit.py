@@ -13,6 +13,8 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
+from chaosblink.judgement._impact.rulings import facts_of
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.recorded_run import _facts, read_object
 from chaosblink.report.conditions import _tested
@@ -77,6 +79,8 @@ def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outco
         ElementTree.SubElement(case, "skipped", message=message).text = _plain(f"{message}\n{_details(verdict)}")
     elif word == NOT_RUN:
         ElementTree.SubElement(case, "skipped", message=why).text = why
+    elif facts_of(verdict, What.WEAKER_EVIDENCE):  # such as writes that were not looked for
+        ElementTree.SubElement(case, "system-out").text = why
     return case
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from chaosblink.judgement._impact import rulings
 from chaosblink.judgement._impact.measured import Measured, has_a_store, total
@@ -34,6 +34,8 @@ class Data:
     """The `plain` and the `confirmed` writes, if the product tells them apart."""
     only_confirmed: bool
     """Whether the promises cover only the confirmed ones."""
+    not_looked_for: dict[str, int] = field(default_factory=dict)
+    """The acknowledged writes that `lost` does not cover, by their client's path."""
 
 
 def data_of(judged: Sequence[Judged], rounds: Sequence[Measured]) -> Data:
@@ -60,6 +62,7 @@ def data_of(judged: Sequence[Judged], rounds: Sequence[Measured]) -> Data:
         ways=+ways,
         kinds={kind: _joined(rounds, kind) for one in rounds for kind in one.kinds_of_writes},
         only_confirmed=any(one.only_confirmed for one in rounds),
+        not_looked_for=sum((one.not_looked_for for one in rounds), Counter[str]()),
     )
 
 

@@ -19,6 +19,7 @@ from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
+from chaosblink.judgement.checkers.stock_writes import not_looked_for
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import read_object
 
@@ -102,6 +103,8 @@ class Measured:
     locked_out: LockedOut = field(default_factory=LockedOut)
     sent: dict[str, float] = field(default_factory=dict)
     """The requests a second that each source of load really sent."""
+    not_looked_for: Counter[str] = field(default_factory=Counter)
+    """The acknowledged writes that `stores` does not cover, by their client's path."""
 
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
@@ -149,6 +152,7 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
         only_confirmed=only_confirmed,
         overlaps=two_leaders(recorded),
         sent=sent(recorded),
+        not_looked_for=not_looked_for(recorded.applications),
     )
     if (t0 := recorded.t0) is None:
         return found

@@ -15,7 +15,7 @@ from chaosblink.judgement.checkers.facts import WEAKER as WEAKER
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
-from chaosblink.judgement.checkers.stock_writes import is_stock
+from chaosblink.judgement.checkers.stock_writes import not_looked_for
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
@@ -156,9 +156,10 @@ def _caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
     reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
     if away := [read.instance for read in reads if read.instance in recorded.settings.get(NOT_BACK, ())]:
         yield _weaker(f" without {names(away)}, which did not come back and could not be read")
-    without_id = {op.path for op in recorded.applications if op.outcome == "ok" and not is_stock(op)}
-    if paths := sorted(path for path in without_id if store_of(path) in stores):
-        yield _weaker(f", because the writes of {names(paths)} were not looked for")
+    if others := not_looked_for(op for op in recorded.applications if store_of(op.path) in stores):
+        paths, count = sorted(others), others.total()
+        detail = f", because the writes of {names(paths)} were not looked for ({count} in all)"
+        yield Fact(What.WEAKER_EVIDENCE, paths, count=count, detail=detail)
 
 
 def whereabouts(copies: list[Copy]) -> list[str]:

@@ -6,6 +6,7 @@ before the servers were read, and ignore their other writes.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -22,6 +23,11 @@ def looked_for(applications: Iterable[Operation], stock_reads: list[FinalRead]) 
     read_at = {read.store: read.at for read in stock_reads}
     acknowledged = (op for op in applications if op.outcome == "ok" and is_stock(op))
     return [op for op in acknowledged if op.end <= read_at.get(store_of(op.path), op.end)]
+
+
+def not_looked_for(applications: Iterable[Operation]) -> Counter[str]:
+    """Count by path the acknowledged writes that have no id, and so cannot be found on a server."""
+    return Counter(op.path for op in applications if op.outcome == "ok" and not is_stock(op))
 
 
 def merged(reads: list[FinalRead], stock_reads: list[FinalRead], wanted: list[Operation]) -> list[FinalRead]:

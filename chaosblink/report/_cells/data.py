@@ -9,6 +9,7 @@ from chaosblink.judgement._impact.data import Data
 from chaosblink.judgement._impact.rulings import Ruling
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, Tally
 from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.finding import names
 from chaosblink.report._cells.answer import NOT_MEASURED, NOTHING, Answer, Numbers, but, unmeasured
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS, UNKNOWN
 
@@ -32,7 +33,18 @@ def data_cell(data: Data) -> Answer:
         answer = with_loss(answer, data.lost, data.promise, data.only_confirmed)
     if data.phantom or data.duplicate:
         answer = but(answer, f"data lost: {counted}")
-    return but(answer if counted else _without_count(answer, data), *data.wrong)
+    return but(_with_others(answer if counted else _without_count(answer, data), data.not_looked_for), *data.wrong)
+
+
+def _with_others(answer: Answer, others: dict[str, int]) -> Answer:
+    """Count the writes that were not looked for beside the cell's figure, which says nothing about them."""
+    if not others or not answer.is_measured:
+        return answer
+    count = sum(others.values())
+    beside = f"; {count:,} not looked for"
+    figure, figures = answer.figure and answer.figure + beside, answer.figures | {"not_looked_for": count}
+    answer = replace(answer, measured=answer.measured + beside, figure=figure, figures=figures)
+    return but(answer, f"the writes of {names(sorted(others))} were not looked for")
 
 
 def _without_count(answer: Answer, data: Data) -> Answer:

@@ -52,4 +52,4 @@ def test_a_missing_read_proves_nothing(tmp_path, stock_reads):
 def test_writes_without_an_id_keep_the_verdict_and_are_named(tmp_path):
     found = judged(tmp_path, [stock("postgresql/psycopg_pool-1")], [])
     assert found.verdict == "pass"
-    assert found.why.endswith("the writes of postgresql/psycopg_pool were not looked for")
+    assert found.why.endswith("the writes of postgresql/psycopg_pool were not looked for (1 in all)")
