@@ -480,6 +480,18 @@ promises:
     component: postgresql
     arguments: {stores: postgresql, copies: {postgresql: 3}}
 
+  - id: redis-loss-is-bounded-in-a-storm
+    sentence: In a storm, Redis loses only writes without WAIT that were sent within {bound} of a fault's start or end
+    component: redis
+    applies_to: {tags: [storm]}
+    checker: storm_loss
+    arguments: {stores: redis, copies: {redis: 2}}
+    bound: 6000
+    unit: ms from the fault
+    reason: >-
+      A wave may kill, freeze or cut off a master, and may end during the failover. The bound is the widest of those
+      for single faults; see redis-plain-loss-in-a-freeze.
+
   - id: one-leader-in-a-storm
   - id: logins-back-after-every-wave
     like: logins-back-after-waves

@@ -7,7 +7,7 @@
 #                store          the fault hits a store, or a server in front of one; a name asks for that store
 #                described      the platform file has an entry for the component under fault
 #                other_stores   the platform has a store that is not hit
-#                safe_stores    it has a store that may lose nothing
+#                safe_stores    it has a store without may_lose
 #                may_lose       the description lets the store under fault lose its last writes
 #                names_servers  its writers learn which server acknowledged a write
 #                all_write      it has no leader, because every server takes writes
@@ -469,6 +469,18 @@ promises:
     needs: {safe_stores: true}
     arguments: {stores: $safe_stores, copies: $copies}
     reason: A drain, or a wave of a storm, may hit any store.
+
+  - id: $name-loss-is-bounded-in-a-storm
+    like: loss-is-bounded
+    sentence: In a storm, $name loses only writes that were acknowledged within {bound} around one of its faults
+    case_name: In a storm, $name loses only writes close to one of its faults
+    component: $name
+    applies_to: {tags: [storm]}
+    needs: {}
+    for_each: lossy_store
+    arguments: {stores: $name, side: around, copies: $copies}
+    unit: ms around the fault
+    reason: $name.may_lose
 
   - id: $name-within-$component$suffix
     sentence: The path $name answers again within {bound} after $event

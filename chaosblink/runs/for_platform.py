@@ -112,9 +112,7 @@ class _Case:
             self._hit = description.components or self._hit
         self._labels = _own_labels(chosen) if chosen.file.suffix else kinds.Labels(chosen.tags, chosen.method)
         self._stores = {name: store for name in description.components if (store := stores.kind(name))}
-        self._safe_stores = [
-            name for name, store in self._stores.items() if not (store.may_lose or self._may_lose(name))
-        ]
+        self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
 
     def is_judged_by(self, entry: dict[str, Any]) -> bool:
         """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
@@ -189,7 +187,8 @@ class _Case:
         return Promise(**fields)
 
     def _may_lose(self, store: str) -> int:
-        return self._description.settings(store, self.name if self._store in (store, SERVERS) else "").may_lose
+        is_hit = self._store in (store, SERVERS) or self._chosen.storm_s
+        return self._description.settings(store, self.name if is_hit else "").may_lose
 
     def _bounds(self) -> dict[str, int]:
         """Return the bounds in seconds. In a storm, the slowest store decides."""

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
+from math import inf
 from typing import Final, Literal
 
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
@@ -251,7 +252,7 @@ def bounded_loss(
     Refused, unwritten and duplicate writes are never allowed. `stores` and `copies` are as in `check`.
 
     If a fault kills several servers, the last may outlive the first by a second. What a server acknowledges before its
-    own death counts as before the fault.
+    own death counts as before the fault. In a storm, the distance is that from the nearest fault in the same store.
     """
     judged = recorded.stores(stores)
     if not judged:
@@ -261,6 +262,8 @@ def bounded_loss(
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)
     summary, facts = _loss_summary(recorded, found, lost), [*_facts(found)]
+    if far == inf:
+        return Finding("fail", None, summary, facts=facts).plus("no fault hit that store")
     extent = f"{summary}, up to {far:g} ms {side} the fault"
     if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in judged]):
         return Finding("fail", None, summary, facts=facts).plus(f"older data is gone too: {'; '.join(gone)}")
@@ -297,6 +300,10 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     acknowledged = [op for op in recorded.written if op.id in lost]
     if any(event.kind == MAINTENANCE for event in recorded.events):
         return _from_interruptions(recorded, acknowledged), 0
+    if any("waves" in event.data for event in recorded.events):
+        hits = {store: moments_in(recorded, store, "bitten") for store in {store_of(op.path) for op in acknowledged}}
+        near = (min((abs(op.end - at) for at in hits[store_of(op.path)]), default=inf) for op in acknowledged)
+        return round(max(near, default=0) / 1e6, 1), 0
     hit_at = recorded.proof.get("last_answer", recorded.hit_at)  # a provider may act long after its command
     after = [milliseconds(op.end - hit_at) for op in acknowledged]
     if side == "around":
@@ -306,6 +313,13 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
         late = sum(op.end > died[op.server] for op in acknowledged)
         return max((-ms for ms in after if ms <= 0), default=0.0), late
     return max((ms for ms in after if ms > 0), default=0.0), sum(ms < -IN_FLIGHT_MS for ms in after)
+
+
+def moments_in(recorded: Round, store: str, *steps: str) -> list[int]:
+    """Return when the faults on this store's servers reached one of these steps, such as `bitten` (ns)."""
+    servers = {read.instance for read in recorded.final_reads if read.store == store}
+    events = (event for step in steps for event in recorded.faults(step))
+    return [event.at for event in events if servers.intersection(event.data.get("victims", ()))]
 
 
 def _from_interruptions(recorded: Round, lost: list[Operation]) -> float:

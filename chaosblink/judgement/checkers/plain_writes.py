@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from chaosblink.history import PATIENT, STOCK_READS, store_of
+from chaosblink.history import PATIENT, STOCK_READS, Operation, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, unread
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
@@ -13,21 +13,25 @@ from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMEL
 
 @checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, STOCK_READS, T0, wrong_data="lost plain writes")
 def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool = False) -> Finding:
-    """Check that only plain writes in flight within `bound` ms of a fault are lost; with `ends`, also of its end.
-
-    The whole span of a write counts, because a frozen leader answers its waiting writes only when it thaws.
-    """
+    """Check that only plain writes in flight within `bound` ms of a fault are lost; with `ends`, also of its end."""
     store, written = recorded.store, recorded.written
     moments = [event.at for event in (*recorded.faults("bitten"), *(recorded.faults("reverted") if ends else ()))]
     acknowledged = [op for op in written if op.outcome == "ok" and store_of(op.path) == store]
     plain = [op for op in acknowledged if is_plain(op)] or acknowledged  # a round need not tell the two kinds apart
     held = durability(written, recorded.final_reads, store)
     lost = {op.id for op in plain} & {each for copy in held for each in (*copy.lost, *copy.lost_plain)}
-    distances = (min(max(at - op.end, op.start - at, 0) for at in moments) for op in plain if op.id in lost)
-    far = milliseconds(max(distances, default=0))
+    far = max((distance_ms(op, moments) for op in plain if op.id in lost), default=0.0)
     fact = partial(Fact, What.PLAIN_LOST, count=len(lost), of=len(plain), ms=far)
     if far > bound:
         return Finding.of("fail", far, fact(limit_ms=bound))
     if gaps := unread(recorded, store, copies):
         return unknown("; ".join(gaps))
     return Finding.of("pass", far, fact() if lost else f"0 of {len(plain)} plain writes lost")
+
+
+def distance_ms(write: Operation, moments: list[int]) -> float:
+    """Return how far a write was from the nearest of these moments.
+
+    Its whole span counts, because a frozen leader answers its waiting writes only when it thaws.
+    """
+    return milliseconds(min(max(at - write.end, write.start - at, 0) for at in moments))

@@ -1,19 +1,22 @@
-"""Checks each wave of a storm: its faults hit and were undone, logins and redundancy returned, and one server led."""
+"""Checks a storm: its faults hit and were undone, logins and redundancy returned, one server led, and what was lost."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from msgspec import structs
 
+from chaosblink.history import PATIENT, store_of
+from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import worst
+from chaosblink.judgement.checkers.plain_writes import distance_ms
 from chaosblink.judgement.checkers.proof import proven
-from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
 from chaosblink.judgement.checkers.windows import by_outcome
 
@@ -67,6 +70,31 @@ def storm_leaders(recorded: Round, bound: float) -> Finding:
         return Finding("pass", 0, "one leader at a time") if findings else unknown("no client wrote to a store")
 
     return _each_wave(recorded, judge)
+
+
+@checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, T0, kind=Kind.LOSS)
+def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
+    """Check that only plain writes in flight within `bound` ms of the start or end of a fault in their store are lost.
+
+    The patient writers wait for a replica, so they may lose nothing. `stores` and `copies` are as in `durability`.
+    """
+    found = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
+    judged = recorded.stores(stores)
+    gone = {each for copy in durability._copies(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
+    if found.verdict == "fail" or not gone:
+        return found
+    if confirmed := sum(op.id in gone and not durability.is_plain(op) for op in recorded.patient):
+        why = f"{confirmed} writes that a replica had confirmed were lost"
+        return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *found.facts])
+    moments = {store: durability.moments_in(recorded, store, "bitten", "reverted") for store in judged}
+    writes = [op for op in recorded.written if op.outcome == "ok" and store_of(op.path) in judged]
+    far = max(distance_ms(op, moments[store_of(op.path)] or [0]) for op in writes if op.id in gone)
+    if far > bound:
+        return Finding.of("fail", far, Fact(What.PLAIN_LOST, count=len(gone), of=len(writes), ms=far, limit_ms=bound))
+    if found.verdict != "pass":
+        return found
+    lost = Fact(What.PLAIN_LOST, count=len(gone), of=len(writes), ms=far)
+    return Finding.of("pass", far, lost, *durability._caveats(recorded, judged))
 
 
 def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Finding:

@@ -5,11 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import Event, Operation
+from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement import promises
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_redundancy
+from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_loss, storm_redundancy
+from chaosblink.platforms.method_settings import Description
 from chaosblink.report import answers
+from chaosblink.runs import for_platform
 
 S = 10**9
 
@@ -75,3 +78,48 @@ def test_the_first_page_states_what_a_storm_promises_for_logins() -> None:
     answer = answers.logins([({"verdict": "fail", "bound": 20000, "measured": {"max": 21000}}, promise)], [])
     assert (answer.promised, answer.verdict) == ("20 s after a wave", "fail")
     assert answer.remarks == ["logins down after a wave: 21 s (limit 20 s)"]
+
+
+def losing(second, path="redis-1/persistent", victim="a"):
+    """Return a storm in which Redis has lost one write. Its second wave lasts from 31 to 40 s, and hits `victim`."""
+    recorded = storm()
+    events = [
+        Event(each.at, each.kind, each.data | {"victims": [victim if each.at > 30 * S else "other"]})
+        for each in recorded.events
+    ]
+    kept = [Operation("redis-1/persistent", "write", f"kept-{n}", n, n, n + 1, "ok") for n in range(3)]
+    lost = [Operation(path, "write", "lost", second * S, second * S, second * S, "ok")]
+    timed, patient = ([], lost) if "patient" in path else (lost, [])
+    reads = [FinalRead("redis-1", "a", "master", 60 * S, [op.id for op in kept])]
+    settings = {"paths": {"redis-1/persistent": {}}}
+    return Round("storm", 1, Path(), settings, [*kept, *timed], events, reads, patient=patient)
+
+
+@pytest.mark.parametrize(
+    ("recorded", "expected"),
+    [
+        (losing(33), ("pass", 2000)),
+        (losing(41), ("pass", 1000)),
+        (losing(50), ("fail", 10000)),
+        (losing(2), ("fail", 29000)),
+        (losing(31, "redis-1/patient-direct"), ("fail", None)),
+        (losing(31, victim="other"), ("fail", None)),
+    ],
+)
+def test_only_plain_writes_close_to_a_fault_in_their_store_may_be_lost(recorded, expected):
+    [promise] = [each for each in promises.load() if each.checker == "storm_loss"]
+    assert promise.experiments == ["storm"]
+    found = storm_loss(recorded, promise.bound, promise.arguments["stores"], {"redis": 1})
+    assert (found.verdict, found.measured) == expected
+
+
+@pytest.mark.parametrize(
+    ("may_lose", "second", "verdict"),
+    [({}, 31, "fail"), ({"may_lose": "2s"}, 32, "pass"), ({"may_lose": "2s"}, 34, "fail")],
+)
+def test_a_platform_file_s_redis_may_lose_writes_only_with_may_lose(may_lose, second, verdict):
+    description = Description({"redis": may_lose})
+    chosen = for_platform.experiments(description, [])["storm"]
+    promised = for_platform.promised([chosen], description, {"redis": 1})
+    [promise] = [each for each in promised if checker(each.checker).is_about_loss]
+    assert checker(promise.checker).check(losing(second), promise.bound, **promise.arguments).verdict == verdict
