@@ -330,14 +330,17 @@ class Tail:
         self._path, self._offset = path, path.stat().st_size if path.exists() and not from_start else 0
 
     def new_lines(self) -> Iterator[dict[str, Any]]:
-        """Yield the complete lines since the last call."""
+        """Yield the complete lines since the last call, except those that a full disk has torn."""
         if not self._path.exists():
             return
         with self._path.open("rb") as file:
             file.seek(self._offset)
             for line in takewhile(lambda line: line.endswith(b"\n"), file):
                 self._offset += len(line)
-                yield json.loads(line)
+                try:
+                    yield json.loads(line)
+                except json.JSONDecodeError:
+                    continue
 
 
 def _interned(value: Any) -> Any:

@@ -44,17 +44,16 @@ async def run(spec: Spec) -> None:
         for path, most_open in (_budget.fitted(spec, each) for each in spec.paths)
     ]
     asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, _lighten, probers)
-    chores = [
-        asyncio.create_task(job)
-        for job in (watch(stopping), watchdog(recorder), _flush(recorder), _tell(recorder), follows)
-    ]
+    chores = [asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _tell(recorder), follows)]
     # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.
     begin = time.monotonic_ns() + _HEAD_START_NS
     spread = 10_000_000 // max(1, len(probers))
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):
             group.create_task(prober.run(begin + number * spread, stopping))
+        flushing = group.create_task(_flush(recorder))  # its error ends the process, so that the run notices
         await stopping.wait()  # also without a path: a round takes an early end for a crash
+        flushing.cancel()
     for chore in chores:
         chore.cancel()
     recorder.flush()

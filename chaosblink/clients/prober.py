@@ -43,7 +43,7 @@ class Recorder:
         """Append what was kept; OSError when the files cannot be written."""
         for name, lines in self._lines.items():
             if lines:
-                with (self._folder / name).open("ab", buffering=0) as file:
+                with (self._folder / name).open("ab") as file:  # unbuffered, a short write would go unnoticed
                     file.write("".join(lines).encode())
                 lines.clear()
 

@@ -55,11 +55,16 @@ class Companion:
     stopped at the end.
 
     `command` is a program with its arguments. If it is this Python with `-m` and a module of `FORKED`, it is forked.
+    With `may_exit`, it is expected to end by itself.
     """
 
-    def __init__(self, name: str, command: list[str], log: Path, env: dict[str, str] | None = None) -> None:
-        self.name, self.log = name, log
+    def __init__(
+        self, name: str, command: list[str], log: Path, env: dict[str, str] | None = None, *, may_exit: bool = False
+    ) -> None:
+        self.name, self.log, self._may_exit = name, log, may_exit
         self.status: dict[str, dict[str, int]] = {}
+        self._sent: set[int] = set()
+        """The signals with which we have stopped it."""
         self._process = _start(command, log, {**os.environ, **(env or {})})
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
@@ -77,7 +82,7 @@ class Companion:
                 if line.startswith(b"{"):
                     self.status = json.loads(line)
                     continue
-            with self.log.open("ab") as log:
+            with contextlib.suppress(OSError), self.log.open("ab") as log:  # the disk may be full
                 log.write(line)
 
     def succeeded(self, path: str) -> int:
@@ -97,10 +102,23 @@ class Companion:
 
     def check(self) -> None:
         """Raise PlatformError if the process has ended unexpectedly."""
+        if self.ended:
+            raise PlatformError(f"{self.name} {self.last_words}")
+
+    @property
+    def last_words(self) -> str:
+        """How the process has ended, as words that follow its name."""
         code = self._process.poll()
-        if code is not None:
-            said = what_went_wrong(self.log.read_text(errors="replace"))
-            raise PlatformError(f"{self.name} exited unexpectedly with code {code}: {said}")
+        if code == -signal.SIGKILL:
+            return "was killed (SIGKILL), as happens when memory runs out"
+        return f"exited unexpectedly with code {code}: {what_went_wrong(self.log.read_text(errors='replace'))}"
+
+    @property
+    def died(self) -> bool:
+        """Whether the process has ended in a way that we neither expected nor caused."""
+        if (code := self._process.poll()) is None:
+            return False
+        return code < 0 and -code not in self._sent if self._sent or self._may_exit else True
 
     @property
     def ended(self) -> bool:
@@ -116,10 +134,12 @@ class Companion:
     def stop(self, within: float = 15) -> None:
         """Send SIGTERM and wait, then SIGKILL; no error if it has already ended."""
         if self._process.poll() is None:
+            self._sent.add(signal.SIGTERM)
             self._process.send_signal(signal.SIGTERM)
         try:
             self.wait(within)
         except subprocess.TimeoutExpired:
+            self._sent.add(signal.SIGKILL)
             self._process.kill()
             self.wait(5)
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from math import inf, isfinite
 from typing import SupportsFloat
 
-from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making
+from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_trouble
 from chaosblink.judgement._releases import SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall
@@ -30,16 +31,23 @@ class Checked:
     outline: Round
     findings: dict[str, Finding]
     blind_spots: dict[str, str]
-    """For each promise that could have been broken unseen, how our clients stood still or sent too little."""
+    """For each promise that could have been broken unseen, how our clients stood still, sent too little or died."""
     harms: dict[str, _harm.Harm | None]
     """The harm of each promise that was not kept."""
 
 
 def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> Checked:
-    findings, blind_spots, too_light = {}, {}, missing_load(recorded)
+    blind_spots: dict[str, str] = {}
+    findings, too_light = {}, missing_load(recorded)
     for promise in promises:
         bounded = replace(promise, bound=_bound(recorded, promise))
-        findings[promise.id] = _finding(recorded, bounded, allowed)
+        check = partial(_finding, promise=bounded, allowed=allowed)
+        if trouble := recorded.settings.get("own_trouble"):
+            failure = own_trouble.proven(recorded, trouble, checker(promise.checker), check)
+            findings[promise.id] = failure or unknown(trouble["why"])
+            blind_spots |= {} if failure else {promise.id: trouble["why"]}
+            continue
+        findings[promise.id] = check(recorded)
         if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
             blind_spots[promise.id] = why
         elif too_light and _rests_on_load(promise, findings[promise.id]):

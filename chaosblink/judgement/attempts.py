@@ -16,6 +16,7 @@ class Cause(StrEnum):
     """Why a round is repeated."""
 
     UNTIMED = "the machine left it untimed"
+    OWN_TROUBLE = "its recording is incomplete"
     LATE_CLIENTS = "our clients fell behind"
 
 
@@ -25,6 +26,7 @@ def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = F
     for number, attempts in _by_round(checked).items():
         causes = {
             Cause.UNTIMED: not (strict or slow_machine) and _is_left_untimed(attempts),
+            Cause.OWN_TROUBLE: "own_trouble" in attempts[-1].outline.settings and _has_blind_spot(attempts),
             Cause.LATE_CLIENTS: not slow_machine and _has_blind_spot(attempts),
         }
         if cause := next((cause for cause, applies in causes.items() if applies), None):

@@ -40,6 +40,10 @@ def _label(one: RoundFigures, path: str) -> str:
     return f"{one.recorded.led}/{kind}" if kind and store == one.recorded.store else path
 
 
+def _flaw(one: RoundFigures) -> str:
+    return ", incomplete" if "own_trouble" in one.recorded.settings else ", late clients" if one.disturbed else ""
+
+
 def by_round(rounds: list[RoundFigures]) -> Table:
     """Return each round's outages, its steps of recovery, and the load on its machine."""
     outages = outages_in_focus(rounds)
@@ -47,7 +51,7 @@ def by_round(rounds: list[RoundFigures]) -> Table:
     others = "Other programs" if sees_others else "A hypervisor withheld"
     return Table(
         {
-            "Round": f"{one.name}, late clients" if one.disturbed else one.name,
+            "Round": one.name + _flaw(one),
             **{(label, "outage"): _whole(each[position]) for label, each in outages.items()},
             **{(name.capitalize(), ""): one.blame and one.blame.text(one.blame.stage(name)) for name in STAGES},
             ("All back", ""): None if one.redundant_ms is None else round(one.redundant_ms),

@@ -8,7 +8,7 @@ from typing import Any
 from chaosblink import plugins
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import load
+from chaosblink.judgement.checkers.rounds import load, superseded
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.report import _tables, chart_round, chart_rounds, offered, served
 from chaosblink.report._tables import EVIDENCE as EVIDENCE
@@ -23,7 +23,8 @@ View = dict[str, Any]
 def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
     rounds, mine = experiment.rounds, [each for each in verdicts if each.get("experiment") == experiment.name]
-    longest = max(rounds, key=RoundFigures.worst_ms, default=None)
+    left_out = superseded(one.recorded for one in rounds)
+    longest = max(rounds, key=lambda one: (one.recorded.number not in left_out, one.worst_ms()), default=None)
     by_round = _tables.by_round(rounds)
     return {
         "anchor": anchor(experiment.name),
@@ -59,11 +60,15 @@ def _problems(one: RoundFigures) -> Iterator[str]:
     if one.missing:
         yield f"{', '.join(one.missing)}. What it would tell is unknown."
     if one.false_starts:
-        yield f"started again, because of the machine: {'; '.join(one.false_starts)}."
+        yield f"started again: {'; '.join(one.false_starts)}."
     if why := one.recorded.settings.get("ended_early") or _why_stopped(one.journal):
         yield f"ended early: {why}."
-    if one.disturbed:
+    if trouble := one.recorded.settings.get("own_trouble"):
+        yield f"{trouble['why']}. This attempt counts only if its intact evidence proves a failure."
+    elif one.disturbed:
         yield f"{one.disturbed}. Its results count, unless the clients could have missed a breach."
+    if one.recorded.settings.get("retimes"):
+        yield "the machine had left this round untimed, so it was repeated."
     if one.residue:
         yield f"left behind by the fault: {'; '.join(one.residue)}."
     yield from (f"{two_leaders}." for two_leaders in one.overlaps)

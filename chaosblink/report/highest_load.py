@@ -15,7 +15,7 @@ from chaosblink.history import OWN_PATH
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.rounds import Round, superseded
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.report import summary
@@ -134,7 +134,10 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
         for row, promise in judged
         if promise.checker == "outage" and row["bound"] and any(map(_is_loaded, promise.arguments["paths"]))
     ]
-    times = [_recovery_s(one) for each in run.experiments for one in each.rounds if one.t0 is not None]
+    times = []
+    for each in run.experiments:
+        left_out = superseded(each.rounds)
+        times += [_recovery_s(one) for one in each.rounds if one.t0 is not None and one.number not in left_out]
     longest = max(times, default=math.inf)
     return Step(
         load,

@@ -203,7 +203,7 @@ def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
 
 def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:
     return [
-        f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first"
+        f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first: {one.false_starts[-1]}"
         for experiment in experiments
         for one in experiment.rounds
         if one.false_starts

@@ -20,7 +20,10 @@ SATURATED = 0.75
 
 
 class FalseStart(PlatformError):
-    """A round ended before its fault on a saturated machine. `slowness` is 0 unless that machine was slow too."""
+    """A round ended before its fault, through our own trouble or on a saturated machine.
+
+    `slowness` is 0 unless that machine was slow too.
+    """
 
     def __init__(self, why: str, slowness: float = 0.0, starved_s: float = 0.0) -> None:
         super().__init__(why)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from chaosblink import text_files
-from chaosblink.history import HOLD, read_events
+from chaosblink.history import HOLD, Event, Tail
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
@@ -77,7 +77,7 @@ class Hold:
 
     def _start_waiting(self, now: int) -> None:
         """Read from the timeline which servers the fault hit and when, and set the deadline."""
-        events = read_events(self._folder / "timeline.jsonl")
+        events = (Event(**line) for line in Tail(self._folder / "timeline.jsonl", from_start=True).new_lines())
         hits = [event for event in events if event.data.get("event") == "bitten"]
         self._victims = {name for hit in hits for name in hit.data["victims"]}
         self._asked_at = now
@@ -89,8 +89,9 @@ class Hold:
         self._deadline = max(now, overdue) + self._proof_ns
 
     def _release(self, unserved: list[str]) -> None:
-        self.ended = time.monotonic_ns()
-        text_files.write_text(self._folder / HOLD, json.dumps({"until": self.ended, "unserved": unserved}, indent=1))
+        now = time.monotonic_ns()
+        text_files.write_text(self._folder / HOLD, json.dumps({"until": now, "unserved": unserved}, indent=1))
+        self.ended = now  # after a failed write, `tend` tries again
 
 
 def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ()) -> float:

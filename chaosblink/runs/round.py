@@ -8,8 +8,8 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable
-from contextlib import ExitStack, nullcontext, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -34,6 +34,7 @@ from chaosblink.history import (
     read_operations,
     write_lines,
 )
+from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
@@ -41,7 +42,8 @@ from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
-from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts
+from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts, Trouble
+from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.maintenance import _sight, definition
 from chaosblink.platforms import Instance, PlatformError, Target
@@ -61,6 +63,7 @@ from chaosblink.runs import (
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
+from chaosblink.runs.own_trouble import Lookout, OwnTrouble, remove_torn_lines, wait_for_room, with_room
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
@@ -90,6 +93,7 @@ def run_rounds(
 
     Raise Unwell or Timeout if the platform is not ready for a fault, or FalseStart if the machine may be the cause.
     Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
+    Our own trouble raises FalseStart before a fault, and OwnTrouble once the spoilt round is recorded.
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
@@ -101,21 +105,36 @@ def run_rounds(
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
         running.callback(evidence._note_lengths, [run / each.folder for each in planned])
         running.callback(evidence.write_events, [run / each.folder for each in planned])  # the streams add the roles
-        with false_start.noticed(run / planned[0].folder / GO_FILE):
+        first = planned[0]
+        with _restarted_after_trouble(streams.lookout, run, first), false_start.noticed(run / first.folder / GO_FILE):
             running.enter_context(streams)
         for this in planned:
             progress(_announced(this, planned[-1].round, experiment))
-            if this is not planned[0] and prepares:
-                streams.outside_rounds(prepare)
-            if experiment.storm_s:
-                progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
-            attended = wholeness.attended(target, run / this.folder, weakened, progress)
-            with attended, false_start.noticed(run / this.folder / GO_FILE):
-                under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
-                ledger.add(target, under_way.told)
-                written.append(under_way.told)
-                under_way.run(weakened)
+            with _restarted_after_trouble(streams.lookout, run, this):
+                if this is not planned[0] and prepares:
+                    streams.outside_rounds(prepare)
+                if experiment.storm_s:
+                    progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
+                attended = wholeness.attended(target, run / this.folder, weakened, progress)
+                with attended, false_start.noticed(run / this.folder / GO_FILE):
+                    under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
+                    ledger.add(target, under_way.told)
+                    written.append(under_way.told)
+                    under_way.run(weakened)
         streams.until_recovered()
+
+
+@contextmanager
+def _restarted_after_trouble(lookout: Lookout, run: Path, this: PlannedRound) -> Iterator[None]:
+    """Turn an error before the round's fault into FalseStart if we had trouble of our own."""
+    try:
+        yield
+    except Exception as error:  # a full disk causes errors of any type
+        if (run / this.folder / GO_FILE).exists() or not (trouble := lookout.look(error)):
+            raise
+        wait_for_room(run)
+        remove_torn_lines(run / this.folder)
+        raise false_start.FalseStart(trouble["why"]) from None
 
 
 def _announced(this: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:
@@ -142,7 +161,8 @@ class RoundUnderWay:
         self._streams, self._progress = streams, progress
         self._run, self._folder = run, run / planned.folder
         self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
-        self._extras = extras.of(target)
+        self._extras, self._lookout = extras.of(target), streams.lookout
+        self._was_read = False
         run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
         spec = workload.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
         focus = self._extras.focus_paths(experiment.component, experiment.takes_a_node)
@@ -179,27 +199,67 @@ class RoundUnderWay:
         )
 
     def run(self, weakened: bool) -> None:
-        """Run the round, and record it in its folder."""
+        """Run the round, and record it in its folder. Raise OwnTrouble if our own trouble has spoilt the recording."""
         self._logs.mkdir(parents=True)
-        began = datetime.datetime.now(datetime.UTC)
-        self._facts |= {"wall": began.isoformat(), "monotonic_ns": time.monotonic_ns()}
-        log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
+        self._began = datetime.datetime.now(datetime.UTC)
+        self._facts |= {"wall": self._began.isoformat(), "monotonic_ns": time.monotonic_ns()}
+        self._log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
+        try:
+            self._record(weakened)
+        except Exception as error:  # a full disk causes errors of any type
+            if not self._go.exists() or not (trouble := self._lookout.look(error)):
+                raise
+            self._salvage(trouble)
+            raise OwnTrouble(trouble["why"]) from None
+
+    def _record(self, weakened: bool) -> None:
         with self._extras.watching(self._experiment.component, self._folder), self._writers() as writers:
             # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
             with suppress(Timeout):  # `_prepare` reports writers that never succeed
                 until(lambda: all(writers.succeeded(each.path) for each in self._paths), 3, "the writers work", 0.1)
-            before = _readiness.before_fault(self._target, stores.written_to(self.told), self._folder, self._progress)
+            written_to = stores.written_to(self.told)
+            self._before = _readiness.before_fault(self._target, written_to, self._folder, self._progress)
             rejoin = rejoining.timed(self._target, self._experiment, self._folder / "timeline.jsonl", self._mark)
-            with rejoin, self._toolkit(weakened) as toolkit:
+            with rejoin, self._lookout.add(self._toolkit(weakened), JOURNAL, TIMELINE) as toolkit:
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
             self._look()
             self._wait(fault)
             self._look()  # a name may move some time after the command has ended
-        self._read(began.timestamp(), log_ends)
-        outcome = _round_end.outcome(self._folder, self._experiment.component, fault["bitten"])
-        write_round(self._run, self._planned, self._experiment, self._facts | outcome)
-        _readiness.record(self._target, before, self._folder, self._progress)
+        self._lookout.check()
+        self._read()
+        self._lookout.check()
+        write_round(self._run, self._planned, self._experiment, self._facts)
+        self._compare_rules()
+
+    def _compare_rules(self) -> None:
+        with_room(self._run, partial(_readiness.record, self._target, self._before, self._folder, self._progress))
+
+    def _salvage(self, trouble: Trouble) -> None:
+        """Undo the fault and read the stores in spite of our own trouble, so that it hides no lost write."""
+        self._progress(f"{self._planned.experiment}: in round {self._planned.round}, {trouble['why']}")
+        self._streams.spoilt(self._folder, self._released_at)
+        self._facts["own_trouble"] = trouble
+        wait_for_room(self._run)
+        remove_torn_lines(self._folder)
+        try:
+            for undone in rollback(self._target):  # the toolkit may have died
+                self._progress(f"undone: {undone}")
+            with suppress(Exception):  # a round without final reads proves nothing, and is repeated all the same
+                if not self._was_read:
+                    self._until_redundant()
+                    self._look()
+                    self._read()
+                self._compare_rules()
+        finally:
+            write_round(self._run, self._planned, self._experiment, self._facts)
+
+    def _until_redundant(self) -> None:
+        """Wait until the stores are redundant, because no client may be left to show that they have recovered."""
+        kinds = {name.partition("-")[0] for name in stores.written_to(self.told)} & {*self._target.components()}
+        servers = [components.of(self._target, kind) for kind in kinds]
+        with suppress(Timeout):
+            until(lambda: all(each.redundant()[0] for each in servers), self._settles_within, "all is redundant", 1)
 
     def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
         """Read the live settings, and wait until the platform is steady and every client is in normal service."""
@@ -217,6 +277,7 @@ class RoundUnderWay:
         wholeness.check_toolkit(toolkit)
         self._mark("baseline", event="reached")
         threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
+        self._lookout.check()
 
     def _inject(self, toolkit: Companion) -> dict[str, int]:
         """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
@@ -227,16 +288,19 @@ class RoundUnderWay:
             for event in timeline.new_lines():
                 if event["data"].get(TO_USER):
                     self._progress(event["data"]["text"])
-            if unserved := self._hold.tend(giving_up=partial(self._note_states, under_fault=True)):
+            unserved = self._hold.tend(giving_up=partial(self._note_states, under_fault=True))
+            if not self._lookout.look() and unserved:  # to end the fault early would change its effect
                 self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
             return toolkit.ended
 
+        self._released_at = time.monotonic_ns()
         self._go.touch()
         try:
             until(over, within, "the experiment is over", every=0.2)
         except Timeout:
             self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
         toolkit.stop(ENDED_WITHIN)
+        self._lookout.check()
         return self._fault()
 
     def _look(self) -> None:
@@ -257,9 +321,9 @@ class RoundUnderWay:
         watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
         if self._experiment.name == definition.NAME and (left := watch.troubles()):
             self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(left)}")
-        left = waited_in_vain(watch.troubles, self._settles_within)
+        left = self._until_normal()
         if not left and self._watched_longer():
-            left = waited_in_vain(watch.troubles, self._settles_within)
+            left = self._until_normal()
         if left:
             self._tell(f"service was not normal again within {self._settles_within:g} s: {names(left)}")
             self._note_states(under_fault=False)
@@ -267,23 +331,32 @@ class RoundUnderWay:
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
         self._facts["normal_again"] = not left
 
-    def _read(self, since: float, log_ends: dict[str, Any]) -> None:
+    def _until_normal(self) -> list[str]:
+        """Wait for normal service, and return what still keeps the clients from it; OwnTrouble if we cannot see."""
+        watch = self._streams.watch
+        left = waited_in_vain(lambda: [] if self._lookout.look() else watch.troubles(), self._settles_within)
+        self._lookout.check()
+        return left
+
+    def _read(self) -> None:
         """Read what every server has stored, and what it has logged since the round began."""
         self._progress("  reading every store on every server")
-        self._final_reads(since)
+        self._final_reads(self._began.timestamp())
         for instance in self._target.instances():  # keep the whole log of a new instance
-            if text := self._target.log(instance, log_ends.get(instance.name, 0)):
+            if text := self._target.log(instance, self._log_ends.get(instance.name, 0)):
                 with (self._logs / f"{instance.name}.log").open("a", encoding="utf-8") as file:  # a pod may have two
                     file.write(text)
         if detects_s := detects_in_s(self._folder, self._experiment.component):
             self._facts["detects_in_ms"] = 1000 * detects_s
         self._facts |= wholeness.not_back(self._target, self._folder)
+        self._facts |= _round_end.outcome(self._folder, self._experiment.component, self._fault()["bitten"])
+        self._was_read = True
 
     def _writers(self) -> Companion:
         spec = replace(self.told, instances=[*self.told.instances, *self._aliases()])
         command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(self._folder / "workload.json"))]
         self._streams.watch.expect(self._facts["paths"], self._folder / "history.jsonl")
-        return Companion("writers", command, self._logs / "writers.log")
+        return self._lookout.add(Companion("writers", command, self._logs / "writers.log"), HISTORY)
 
     def _aliases(self) -> list[Instance]:
         try:
@@ -310,17 +383,21 @@ class RoundUnderWay:
         command += ["--log-file", str(self._logs / "chaostoolkit.log"), "run"]
         command += ["--journal-path", str(self._folder / "journal.json")]
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
-        return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment)
+        return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment, may_exit=True)
 
     def _watched_longer(self) -> bool:
         """Go on while rare failures may still be coming, and return whether there was such a doubt."""
         faults = [event for event in read_events(self._folder / "timeline.jsonl") if event.kind == "fault"]
         over = max(event.at for event in faults if event.data["event"] in ("bitten", "reverted"))
         calm = self._streams.watch.calm_since(over)
+
+        def ceased() -> bool:
+            return bool(self._lookout.look()) or not self._streams.watch.doubts(calm)
+
         if doubts := self._streams.watch.doubts(calm):
             self._progress(f"  watching for up to {WATCH_S:g} s more: {names(doubts)}")
             try:
-                until(lambda: not self._streams.watch.doubts(calm), WATCH_S, "rare failures have ceased", every=2)
+                until(ceased, WATCH_S, "rare failures have ceased", every=2)
             except Timeout:
                 self._facts[IN_DOUBT_SINCE] = calm
         return bool(doubts)
@@ -332,6 +409,8 @@ class RoundUnderWay:
         """Wait for the first successes on these paths; Unwell if they do not come."""
 
         def lacking() -> list[str]:
+            if self._lookout.look():
+                return []
             counts = {path.path: writers.succeeded(path.path) for path in paths}
             return [f"{path} {count} of {FEWEST}" for path, count in counts.items() if count < FEWEST]
 
@@ -343,6 +422,7 @@ class RoundUnderWay:
             errors = [op.reason for op in read_operations(self._folder / "history.jsonl") if op.reason]
             busy += f"; the last error was {errors[-1]}" if errors else ""
             raise Unwell(f"{timeout}; successes so far: {', '.join(lacking())}; {busy}") from None
+        self._lookout.check()
 
     def _fault(self) -> dict[str, int]:
         """Return when each event of the fault first happened; PlatformError if it had no effect."""
@@ -413,4 +493,5 @@ def write_round(
 ) -> None:
     """Write round.json: what was planned, and the result."""
     facts = {**asdict(planned), "component": experiment.component, "led": components.store_for(experiment.component)}
-    (run / planned.folder / "round.json").write_text(json.dumps({**facts, **(found or {}), **about}, indent=1))
+    text = json.dumps({**facts, **(found or {}), **about}, indent=1)
+    with_room(run, partial((run / planned.folder / "round.json").write_text, text))

@@ -41,6 +41,7 @@ from chaosblink.runs import (
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.options import Options
+from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.round import run_rounds, write_round
 from chaosblink.runs.streams import Interlude, own_locustfile
@@ -137,7 +138,7 @@ def _once(
         terminal.close()
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
-            run_folder.conclude(folder, earlier)
+            with_room(folder, partial(run_folder.conclude, folder, earlier))
     return decide(folder).code
 
 
@@ -233,8 +234,9 @@ class Session:
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     def close(self) -> None:
-        """Stop the logins that go on between experiments."""
+        """Stop the logins that go on between experiments, and wait until the run's end can be recorded."""
         self._interlude.end()
+        wait_for_room(self.folder)
 
     @property
     def experiments(self) -> list[str]:
@@ -286,13 +288,16 @@ class Session:
                 due.append(replace(plan.repeat(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
 
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
-        """Run the rounds and return whether all ended; a round may start again after a false start."""
+        """Run the rounds and return whether all ended. New clients start after a false start or our own trouble."""
+        wait_for_room(self.folder)
         try:
             run_rounds(
                 self._target, self.folder, chosen, due, self._weakened, self._progress, self._interlude, self._rates
             )
         except (Timeout, PlatformError) as error:
             left = [each for each in due if not self._has_ended(each)]
+            if isinstance(error, OwnTrouble):
+                return not left or self._finish(chosen, left)
             if not left:
                 self._progress(f"{chosen.name}: after the last round: {error}")
             elif isinstance(error, FalseStart) and len(left[0].false_starts) < verdicts.TIMING_REPEATS:

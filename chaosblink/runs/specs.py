@@ -74,5 +74,5 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
             written = now
 
     write()
-    with repeated(write, LOOK_EVERY_S, PlatformError, ends_within=10):  # the last state stays until the API answers
+    with repeated(write, LOOK_EVERY_S, PlatformError, OSError, ends_within=10):  # the last state stays meanwhile
         yield str(path)

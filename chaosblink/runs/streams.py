@@ -14,6 +14,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from operator import itemgetter
 from pathlib import Path
 from typing import Any
@@ -34,6 +35,7 @@ from chaosblink.platforms import Instance, Target
 from chaosblink.runs import ledger, specs
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.headroom import Headroom
+from chaosblink.runs.own_trouble import Lookout, with_room
 from chaosblink.runs.rates import HALF, Rates, of_run
 from chaosblink.runs.watch import Unwell, Watch
 from chaosblink.waiting import Timeout, until
@@ -81,11 +83,13 @@ class Interlude:
         self._prober, self._history, self._since = prober, history, since
 
     def end(self) -> list[dict[str, Any]]:
-        """Stop the prober, and return its logins since the last experiment ended."""
+        """Stop the prober, and return its logins since the last experiment ended. If it has died, none count."""
         prober, self._prober = self._prober, None
         if prober is None:
             return []
         prober.stop()
+        if prober.died:
+            return []
         return [line for line in _lines(self._history) if line["end"] >= self._since]
 
 
@@ -114,6 +118,7 @@ class Streams:
         self._clients: list[Companion] = []
         self._headroom = Headroom(self._folder / "timeline.jsonl")
         self._spans: dict[Path, Span] = {}
+        self._spoilt: Path | None = None
         self._calm_since = 0
         self._recovered: Watch | None = None
         """The last round's watch, if that round ended in normal service."""
@@ -126,10 +131,12 @@ class Streams:
         """The stock clients' writes before the last round. Its reads leave them out, or they would grow with each."""
         self.rates = rates or of_run(run)
         self.with_logins = False
+        self.lookout = Lookout(run)
 
     def __enter__(self) -> Streams:
         self._folder.mkdir(parents=True)
         with ExitStack() as started:
+            started.enter_context(self.lookout.watching_disk())
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
             name = "-".join((self._run.name, *self._folder.parts[-2:], "logins"))
             spec = workload.clients(self._target, name, self._folder, [], self.book)
@@ -145,7 +152,9 @@ class Streams:
 
     def __exit__(self, error: object, *_details: object) -> None:
         ended = time.monotonic_ns()
-        if self._logins and self._interlude and not error:
+        if trouble := self.lookout.look():
+            self._end_last_round(trouble["since"])
+        if self._logins and self._interlude and not error and not trouble:
             self._interlude.begin(self._logins, self._folder / "history.jsonl", ended)
             self._logins = None
         self._running.close()
@@ -172,13 +181,14 @@ class Streams:
         clients = [writers, *self._clients]
 
         def troubles() -> list[str]:
-            if stop() or any(each.ended for each in clients):
+            if stop() or any(each.ended for each in clients) or self.lookout.look():
                 return []
             return self.watch.troubles() or self._after_effects() or self._headroom.lacking(self.watch.clients())
 
         left = waited_in_vain(troubles, within)
         for client in clients:
             client.check()
+        self.lookout.check()
         if left and (unwell := self.watch.troubles()):
             raise Unwell(f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}")
         return left
@@ -188,7 +198,17 @@ class Streams:
         waited_in_vain(self._after_effects, self.settles_within([]))
 
     def _after_effects(self) -> list[str]:
-        return self._recovered.troubles() if self._recovered else []
+        return self._recovered.troubles() if self._recovered and not self.lookout.look() else []
+
+    def _end_last_round(self, at: int) -> None:
+        """End the last round's recording at this time (ns), unless it has an end or is spoilt."""
+        if self._spans and (last := next(reversed(self._spans))) != self._spoilt:
+            self._spans[last] = replace(self._spans[last], ended=self._spans[last].ended or at)
+
+    def spoilt(self, folder: Path, injecting: int) -> None:
+        """Keep all that was recorded of a round in spite of our own trouble, because it may prove a failure."""
+        self._spans.setdefault(folder, Span(self._calm_since, injecting))
+        self._spoilt = folder
 
     def recovered(self, folder: Path, injecting: int, normal: bool = True) -> None:
         """End the recording of this folder's round, and begin that of the next."""
@@ -225,9 +245,8 @@ class Streams:
     def outside_rounds(self, prepare: Callable[[], object]) -> None:
         """Run a preparation after the last round's recording has ended, and before the next one's begins."""
         self.until_recovered()
-        if self._spans:
-            last = next(reversed(self._spans))
-            self._spans[last] = replace(self._spans[last], ended=time.monotonic_ns())
+        self.lookout.check()
+        self._end_last_round(time.monotonic_ns())
         self._recovered = None
         prepare()
         self.count_from_here()
@@ -256,14 +275,15 @@ class Streams:
             first_line(started.enter_context(Companion(name, command, self._folder / f"{name}.log", env)), output)
 
         def first_line(client: Companion, output: str) -> None:
-            self._clients.append(client)
+            # The login prober shares the history with the writers, but has no part in its writes.
+            self._clients.append(self.lookout.add(client, *([] if client is self._logins else [output])))
             file = self._folder / output
 
             def writes() -> bool:
-                client.check()
-                return file.exists() and file.stat().st_size > 0
+                return client.ended or (file.exists() and file.stat().st_size > 0)
 
             until(writes, STARTS_WITHIN, f"{client.name} writes its first line", every=0.1)
+            client.check()
 
         watched = [self._component, store_for(self._component)]
         observer = specs.observer(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF))
@@ -337,8 +357,12 @@ def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:
 def _merge_texts(path: Path, added: Iterable[tuple[int, str]], field: str) -> None:
     """Sort lines into a file by their times. As texts, they take a fraction of the memory."""
     together = sorted([*((line[field], _text(line)) for line in _lines(path)), *added], key=itemgetter(0))
+    with_room(path.parent, partial(_write, path, together))
+
+
+def _write(path: Path, lines: list[tuple[int, str]]) -> None:
     with path.open("w") as file:
-        file.writelines(text for _, text in together)
+        file.writelines(text for _, text in lines)
 
 
 def _text(line: dict[str, Any]) -> str:

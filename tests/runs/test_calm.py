@@ -138,7 +138,7 @@ def test_logins_between_two_experiments_are_kept_for_the_second(tmp_path):
     file, stopped = tmp_path / "history.jsonl", []
     file.write_text("".join(json.dumps({"due": due, "end": due + 5}) + "\n" for due in (80, 98, 120)))
     interlude = streams.Interlude()
-    interlude.begin(SimpleNamespace(stop=lambda: stopped.append(True)), file, since=100)
+    interlude.begin(SimpleNamespace(died=False, stop=lambda: stopped.append(True)), file, since=100)
     assert [line["due"] for line in interlude.end()] == [98, 120]
     assert (interlude.end(), stopped) == ([], [True])
 

@@ -22,6 +22,7 @@ from chaosblink.runs import experiment, false_start, plan, run
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
 
+DUE = attempts.due
 CHOSEN = [experiment.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
 
 
@@ -146,6 +147,25 @@ def test_a_storm_and_a_round_with_a_tests_block_are_not_repeated(
     assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
 
 
+@pytest.mark.parametrize(("spoilt", "run_in_all"), [({1}, 3), ({1, 3}, 4), ({1, 3, 4, 5}, 4)])
+def test_after_our_own_trouble_new_clients_go_on_and_the_round_is_repeated_at_most_twice(
+    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, spoilt: set[int], run_in_all: int
+) -> None:
+    def troubled(target: Any, folder: Path, chosen: Any, due: list[PlannedRound], *_: Any) -> None:
+        for each in due:
+            rounds(target, folder, chosen, [each])
+            if each.round in spoilt:
+                run.write_round(folder, each, chosen, own_trouble={"why": "it died", "since": 0, "damaged": []})
+                raise run.OwnTrouble("it died")
+
+    monkeypatch.setattr(run, "run_rounds", troubled)
+    monkeypatch.setattr(attempts, "due", DUE)
+    session._slow_machine = True  # which prevents only the repeats for times
+    judged = session.recording("edge-kill").verdicts
+    assert [number for _, number in rounds.done] == [*range(1, run_in_all + 1)]
+    assert any("round 4: it died" in each.why for each in judged) == (4 in spoilt)
+
+
 def test_a_round_that_cannot_begin_leaves_its_reason(session: run.Session, rounds: Rounds) -> None:
     rounds.refused = "no steady state"
     judged = session.recording("edge-kill").verdicts
@@ -162,7 +182,7 @@ def test_a_false_start_is_set_aside_and_named_in_the_report(session: run.Session
     publish(session.folder)
     page = (session.folder / "index.html").read_text()
     assert "round 2: it did not reach its fault at first" in page
-    assert "because of the machine: logins time out; logins time out." in page
+    assert "started again: logins time out; logins time out." in page
 
 
 def test_a_third_false_start_is_missing_data(session: run.Session, rounds: Rounds) -> None:

@@ -51,7 +51,7 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     folder = tmp_path / "round"
     folder.mkdir()
     started: list[tuple[list[str], dict[str, str]]] = []
-    monkeypatch.setattr(round, "Companion", lambda _name, command, _log, env: started.append((command, env)))
+    monkeypatch.setattr(round, "Companion", lambda _name, command, _log, env, **_: started.append((command, env)))
     under_way: Any = object.__new__(round.RoundUnderWay)
     under_way._folder = under_way._logs = folder
     under_way._go = folder / "go"

@@ -6,16 +6,20 @@ The verdict on each of these three is the worst of the promises that it rests on
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Generic
 
 from chaosblink.judgement._impact.applications import OwnPath, own_paths
 from chaosblink.judgement._impact.data import Data, data_of
 from chaosblink.judgement._impact.downtime import Downtime, R, downtimes
 from chaosblink.judgement._impact.logins import LoginImpact, logins_of
-from chaosblink.judgement._impact.rulings import Judged, of_servers
+from chaosblink.judgement._impact.rulings import FAIL, Judged, facts_of, of_servers, ruling
+from chaosblink.judgement._impact.served import LockedOut, Served
 from chaosblink.judgement._impact.writes import Writes, writes_of
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.rounds import superseded
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +38,7 @@ class Impact(Generic[R]):
 
 def impact_of(judged: Sequence[Judged], rounds: Sequence[R]) -> Impact[R]:
     """Return the result of an experiment with these verdicts and rounds."""
+    rounds = _with_valid_times(judged, rounds)
     downtime = downtimes(judged, rounds)[0]
     stays_down = downtime.worst and not downtime.worst.complete
     return Impact(
@@ -44,3 +49,21 @@ def impact_of(judged: Sequence[Judged], rounds: Sequence[R]) -> Impact[R]:
         downtime,
         downtimes(of_servers(judged), rounds)[0] if stays_down else downtime,
     )
+
+
+def _with_valid_times(judged: Sequence[Judged], rounds: Sequence[R]) -> list[R]:
+    """Return the rounds. One that is superseded keeps only its stores' figures, unless it proves a late time."""
+    late = [each for each in map(ruling, judged) if each.verdict == FAIL and checker(each.checker).TIMING]
+    left_out = superseded(one.recorded for one in rounds)
+
+    def valid(one: R) -> R:
+        number, is_spoilt = one.recorded.number, "own_trouble" in one.recorded.settings
+        proves_late = any(fact.get("round") == number for each in late for fact in facts_of(each.source[0]))
+        if number not in left_out or proves_late:
+            return one
+        paths = [] if is_spoilt else one.paths  # an untimed outage is shown as one that did not count
+        return replace(
+            one, paths=paths, logins=None, served=Served(), people=Counter(), libraries={}, locked_out=LockedOut()
+        )
+
+    return [*map(valid, rounds)]

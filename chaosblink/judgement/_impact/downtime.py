@@ -67,7 +67,7 @@ class Downtime(Generic[R]):
     """The promise's own verdict."""
     rounds: list[Away[R]]
     aside: list[Away[R]]
-    """The rounds that were in time but had late clients."""
+    """The attempts whose place another one has taken."""
     judged_ms: float | None
     """The figure that is compared with the bound."""
     only_logins_late: bool = False

@@ -267,7 +267,7 @@ def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
             store = str(event.data.get("component"))
             if store == IN_SETS:  # the names of the servers of set i end with i - 1
                 ordinal = str(event.data["instance"]).rpartition("-")[2]
-                store += f"-{recorded.set_number if recorded.one_set else int(ordinal) + 1}"
+                store += f"-{int(ordinal) + 1 if ordinal.isdecimal() and not recorded.one_set else recorded.set_number}"
             found.setdefault(store, []).append(event)
     return found
 

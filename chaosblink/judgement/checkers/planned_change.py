@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load, superseded
 from chaosblink.judgement.checkers.windows import overlap
 from chaosblink.judgement.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
 
@@ -59,17 +59,14 @@ class _Cost:
     late_clients: bool
     starved: bool
     full_before: bool
-    planned: int
-    """The number of the planned round at which this is an attempt."""
-    retimes: bool
+    outline: Round
+    """The round without its recordings."""
 
 
 def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
-    """Return the rounds' costs. A repeat of an untimed round takes the place of its earlier attempts."""
-    found: list[_Cost] = []
-    for cost in filter(None, (_cost(folder, paths) for folder in sorted(experiment.glob("round-*")))):
-        found = [*(each for each in found if not (cost.retimes and each.planned == cost.planned)), cost]
-    return found
+    found = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
+    left_out = superseded(each.outline for each in found)
+    return [each for each in found if each.outline.number not in left_out]
 
 
 @cache
@@ -94,6 +91,5 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
         late_clients=bool(disturbance(recorded)),
         starved=starved(recorded, spans),
         full_before=full_before(recorded),
-        planned=recorded.repeats or recorded.number,
-        retimes=bool(recorded.settings.get("retimes")),
+        outline=Round(recorded.experiment, recorded.number, folder, recorded.settings),
     )

@@ -24,6 +24,14 @@ class _Unseen(TypedDict, total=False):
     errors: list[str]  # only if it refuses our clients: the reasons that they record for that
 
 
+class Trouble(TypedDict):
+    """What spoilt a round's recording on our side: a recorder died, or our disk was full."""
+
+    why: str
+    since: int  # when all was last seen to be well (ns)
+    damaged: list[str]  # the round's files that may lack lines from then on
+
+
 class RoundFacts(TypedDict, total=False):
     """What a round did. Any key may be missing if the round ended early, or an earlier release recorded it."""
 
@@ -73,6 +81,7 @@ class RoundFacts(TypedDict, total=False):
     unseen: dict[str, _Unseen]  # by component
     residue: list[str]
     ended_early: str
+    own_trouble: Trouble
     not_begun: bool
     ends: dict[str, Sequence[int]]  # for each complete recording: its number of lines, and a checksum of the last
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -276,7 +276,27 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     if unseen := recorded.settings.get("unseen"):
         recorded.excused = locked_out([*recorded.operations, *recorded.applications], unseen)
         recorded.patient = without_bypasses(recorded.patient, unseen, recorded.t0 or 0)
+    if recorded.settings.get("own_trouble"):  # an id that no client has recorded may still be ours
+        known = {op.id for op in recorded.written}
+        recorded.final_reads = [replace(one, ids=[x for x in one.ids if x in known]) for one in recorded.final_reads]
     return recorded
+
+
+def superseded(attempts: Iterable[Round]) -> set[int]:
+    """Return the numbers of an experiment's rounds whose times say nothing about the platform.
+
+    Our own trouble has spoilt them, or they were untimed and have a sound repeat.
+    """
+    found: set[int] = set()
+    earlier: dict[int, list[int]] = {}
+    for each in attempts:
+        numbers = earlier.setdefault(each.repeats or each.number, [])
+        if each.settings.get("own_trouble"):
+            found.add(each.number)
+        elif each.settings.get("retimes"):
+            found.update(numbers)
+        numbers.append(each.number)
+    return found
 
 
 def _original_of(folder: Path, settings: Mapping[str, Any]) -> str:

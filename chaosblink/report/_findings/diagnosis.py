@@ -103,7 +103,8 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
 
 def _worst_round(broken: Ruling, rounds: Sequence[RoundFigures]) -> RoundFigures:
     """Return the round with the highest figure among those that broke a promise. One without a figure never ended."""
-    figures = dict(zip((one.recorded.number for one in rounds), broken.rounds, strict=False))
+    counted = (one.recorded.number for one in rounds if str(one.recorded.number) not in broken.not_counted)
+    figures = dict(zip(counted, broken.rounds, strict=False))
     return max(_named(broken.source[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
 
 

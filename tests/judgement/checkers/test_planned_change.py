@@ -46,6 +46,16 @@ def test_medians_are_compared(compared):
     assert found.why == "3.0 s (median), 50 % of the 6.0 s of redis-master-kill"
 
 
+def test_an_untimed_or_spoilt_attempt_is_left_out_of_the_median(compared, tmp_path):
+    assert compared(crash=[6], planned=[9, 8, 2]).verdict == "fail"
+    planned_change._cost.cache_clear()
+    spoilt = {"own_trouble": {"why": "our own disk was full", "since": T0, "damaged": []}}
+    for number, more in ((2, spoilt), (3, {})):
+        file = tmp_path / PLANNED / f"round-{number:02d}/round.json"
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"repeats": 1, "retimes": True} | more))
+    assert compared(planned=[]).why.startswith("2.0 s (median), 33")
+
+
 def test_a_planned_change_that_costs_more_than_half_a_crash_fails(compared):
     found = compared(crash=[4], planned=[3])
     assert found.verdict == "fail"

@@ -84,7 +84,7 @@ def listed(**experiments):
     for name, rounds in experiments.items():
         promise = SimpleNamespace(checker="served_without", arguments={"accepted": name == "accepted"})
         promised[name] = [({"verdict": name, "measured": {"rounds": [count for _, count in rounds]}}, promise)]
-        figures = [SimpleNamespace(recorded=SimpleNamespace(settings={"victims": hit})) for hit, _ in rounds]
+        figures = [SimpleNamespace(recorded=SimpleNamespace(number=1, settings={"victims": hit})) for hit, _ in rounds]
         ran += [SimpleNamespace(name=name, rounds=figures)] if rounds else []
     return single_points(promised, ran).sentences()
 

@@ -1,0 +1,119 @@
+"""Notices our own trouble while a round is recorded: a recorder that dies, or a full disk."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryFile
+
+from chaosblink import text_files
+from chaosblink.companions.companion import Companion
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers.round_facts import Trouble
+from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
+from chaosblink.waiting import Timeout, repeated, until
+
+ROOM_WITHIN_S = 30.0
+"""Seconds for which the run waits until its full disk has room again."""
+_LOOK_EVERY_S = 0.2
+
+
+class OwnTrouble(PlatformError):
+    """Our own trouble has spoilt a round's recording."""
+
+
+class Lookout:
+    """Watches one experiment's recorders and their disk, and remembers the first trouble."""
+
+    def __init__(self, run: Path) -> None:
+        self._run = run
+        self._recorders: dict[Companion, tuple[str, ...]] = {}
+        self._sound_at = time.monotonic_ns()
+        self._disk_was_full = False
+        self._found: Trouble | None = None
+
+    def add(self, recorder: Companion, *files: str) -> Companion:
+        """Watch a recorder that writes these files of a round, and return it."""
+        self._recorders[recorder] = files
+        return recorder
+
+    @contextmanager
+    def watching_disk(self) -> Iterator[None]:
+        """Keep trying the disk during the block, because it may have room again before the next `look`."""
+        with repeated(self._try_disk, _LOOK_EVERY_S):
+            yield
+
+    def look(self, error: BaseException | None = None) -> Trouble | None:
+        """Return the trouble so far, if any. `error` is one that a full disk may have caused."""
+        now = time.monotonic_ns()
+        self._try_disk()
+        dead = [each for each in self._recorders if each.died]
+        if self._disk_was_full or _is_full(error):  # it also kills recorders
+            self._disk_was_full, damaged = True, [HISTORY, JOURNAL, TIMELINE]
+            why = "our own disk was full"
+        elif dead:
+            damaged = sorted({file for each in dead for file in self._recorders[each]})
+            why = "; ".join(f"our {each.name.removeprefix('your ')} process {each.last_words}" for each in dead)
+        else:
+            self._sound_at = now
+            return None
+        self._found = Trouble(why=self._found["why"] if self._found else why, since=self._sound_at, damaged=damaged)
+        return self._found
+
+    def check(self) -> None:
+        """Raise OwnTrouble if there has been any."""
+        if found := self.look():
+            raise OwnTrouble(found["why"])
+
+    def _try_disk(self) -> None:
+        if not has_room(self._run):
+            self._disk_was_full = True
+
+
+def has_room(folder: Path) -> bool:
+    """Return whether a new block can be written to a folder. Unlike the free space, this also shows a quota."""
+    try:
+        with TemporaryFile(dir=folder) as file:
+            file.write(bytes(8192))
+    except OSError as error:
+        return not _is_full(error)
+    return True
+
+
+def wait_for_room(folder: Path) -> None:
+    """Wait until a folder's disk has room. If it stays full, the next write says so."""
+    with suppress(Timeout):
+        until(lambda: has_room(folder), ROOM_WITHIN_S, "the disk has room", _LOOK_EVERY_S)
+
+
+def with_room(folder: Path, write: Callable[[], object]) -> None:
+    """Call `write`, and once more after waiting for room if the folder's disk was full."""
+    try:
+        write()
+    except (OSError, PlatformError) as error:
+        if not _is_full(error):
+            raise
+        wait_for_room(folder)
+        write()
+
+
+def remove_torn_lines(folder: Path) -> None:
+    """Remove the lines of a round's recordings that a kill or a full disk has cut short."""
+    for file in folder.glob("*.jsonl"):
+        lines = file.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
+        if len(whole := [*filter(_is_whole, lines)]) < len(lines):
+            text_files.write_text(file, "".join(whole))
+
+
+def _is_whole(line: str) -> bool:
+    with suppress(ValueError):
+        return line.endswith("\n") and isinstance(json.loads(line), dict)
+    return False
+
+
+def _is_full(error: BaseException | None) -> bool:
+    """Return whether an error, or one during which it was raised, says that a disk is full."""
+    return error is not None and (getattr(error, "errno", None) in text_files.FULL or _is_full(error.__context__))
