@@ -90,6 +90,8 @@ class Store(Reader):
     """What the writers create, for the message that it could not be removed."""
     names_servers: ClassVar[bool] = False
     """Whether a writer always learns which leader acknowledged a write, so that two leaders would show."""
+    may_lose: ClassVar[bool] = False
+    """Whether it acknowledges writes that only one server has. Only `may_lose` in its entry accepts their loss."""
     options: ClassVar[dict[str, str]] = {}
     """Its own keys in a platform file's entry, with their defaults."""
     place_keys: ClassVar[tuple[str, ...]] = ()

@@ -44,7 +44,7 @@ class Redis(Store):
     libraries = ("hiredis", "redis")
     stock_clients = ("redis-py", "redis-py+Sentinel")
     place_keys = ("db",)
-    names_servers = finds_stock_writes = True
+    names_servers = may_lose = finds_stock_writes = True
     _refusals = ("WRONGPASS", "NOAUTH", "no-master")
 
     def __init__(self, spec: Spec, store: str) -> None:

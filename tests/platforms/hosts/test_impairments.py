@@ -173,5 +173,6 @@ def test_a_staged_fault_ends_at_the_promotion(file):
 def test_a_storm_hits_and_leaves_nothing(machines, file):
     done, _, verdicts = one_round(file, "--storm=60")
     assert verdicts["fault-bites"] == verdicts["fault-is-gone"] == "pass", done.stdout
+    assert verdicts["storm-loses-nothing"] in ("pass", "fail"), done.stdout
     assert verdicts["storm-redundant-after-every-wave"] == "pass", done.stdout
     assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)
