@@ -68,7 +68,7 @@ keep_details() {
   for file in /tmp/chaosblink-{up,error}-*; do
     [[ -e $file ]] || continue
     mkdir -p reports/errors
-    mv "$file" reports/errors && echo "$file is now in $PWD/reports/errors" >&2
+    if mv "$file" reports/errors; then echo "$file is now in $PWD/reports/errors" >&2; fi
   done
 }
 
