@@ -32,7 +32,7 @@ def with_output(*outputs):
 
 def assert_brief(red):
     lines = red.strip("`\n").splitlines()
-    assert len(lines) <= 25
+    assert len(lines) <= 33  # 25 about the fault, and 8 about the broken rule
     assert " acknowledged writes were lost" in red
     assert any(line.startswith("  Fix: Turn on Patroni's synchronous_mode") for line in lines[:12])
 
