@@ -1,0 +1,40 @@
+"""The report shows every attempt at a round that the machine left untimed."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink.history import MACHINE, Event
+from chaosblink.judgement import machine
+from chaosblink.judgement._releases import RULES
+from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.report import summary
+from chaosblink.report.publish import publish
+from tests.support import synthetic_run
+from tests.support.recordings.gold import gold as gold
+from tests.support.synthetic_breakage import BREAKAGES, Recording
+from tests.support.synthetic_scenarios import POSTGRESQL, SECOND
+
+
+def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_path: Path, gold: Recording) -> None:
+    pace = {"work_us": 4 * machine.REFERENCE_US}
+    samples = [Event(gold.t0 + second * SECOND, MACHINE, pace) for second in range(-10, 60)]
+    late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": RULES})
+    late.reads = [replace(read, ids=[*read.ids]) for read in gold.reads]
+    BREAKAGES["slow"].spoil(late)
+    synthetic_run.write(tmp_path, late)
+    synthetic_run.write(tmp_path, replace(gold, number=2, round=gold.round | {"repeats": 1, "retimes": True}))
+    planned = {"experiment": POSTGRESQL.name, "round": 1, "folder": f"{POSTGRESQL.name}/round-01"}
+    (tmp_path / "plan.json").write_text(json.dumps({"seed": 1, "rounds": [planned]}))
+    (tmp_path / "run.json").write_text("{}")
+
+    page = publish(tmp_path).read_text()
+
+    [writes] = [each for each in read_verdicts(tmp_path) if each.promise == "postgresql-writes-back"]
+    assert (writes.verdict, writes.measured["n"], list(writes.not_counted)) == ("pass", 1, ["1"])
+    [again] = summary.read(tmp_path).timed_again
+    assert "round 1: the machine left it untimed" in again
+    assert "(repeats 1)" in page
+    assert "in a round that did not count" in page
