@@ -16,6 +16,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import _readiness, checker
 from chaosblink.judgement.checkers.outage import configured_ms
+from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import ASKED_FOR, RUN, SHARDS, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import judge
@@ -104,7 +105,9 @@ def _figure(row: Row, sampled: bool, on_data: bool) -> Figure:
 
 
 def _experiment(experiment: ExperimentFigures, fault: Fault) -> Experiment:
-    machines = [one.machine for one in experiment.rounds if one.machine and not one.disturbed]
+    left_out = superseded(one.recorded for one in experiment.rounds)
+    timed = [one for one in experiment.rounds if one.recorded.number not in left_out]
+    machines = [one.machine for one in timed if one.machine and not one.disturbed]
     return Experiment(
         experiment.title,
         {"writes": fault.writes.measured, "logins": fault.logins.measured, "data": fault.data.measured},
