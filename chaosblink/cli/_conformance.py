@@ -86,14 +86,15 @@ def _withdraw(folder: Path | str | None) -> None:
     metavar="FOLDER",
     help="For your servers: the folder for the results [default: a new one in reports/conformance].",
 )
-@click.option("--strict", is_flag=True, help="For your servers or a chart: exit with 1, not 2, if INCONCLUSIVE.")
+@click.option(
+    "--strict", is_flag=True, expose_value=False, help="Pass only if every rule was checked. This is the default."
+)
 @verbose_option
 def conformance(
     name: str,
     platforms: tuple[Path, ...],
     addresses: tuple[str, ...],
     output: Path | None,
-    strict: bool,
     **of_chart: Any,
 ) -> None:
     """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
@@ -115,8 +116,8 @@ def conformance(
     if (folder / "run.json").exists():
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
-    read = [each for source in sources for each in _read(name, source, strict)]
-    clusters = Clusters(read or [replace(_read_files(**of_chart), strict=strict)])
+    read = [each for source in sources for each in _read(name, source)]
+    clusters = Clusters(read or [_read_files(**of_chart)])
     if len(clusters.every) == 1 and clusters.worst.error:
         if (folder / METRICS).exists():  # a job that has worked before must learn of it
             clusters.write(folder)
@@ -149,14 +150,14 @@ def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None
     return reading.read_manifests(str(manifests), given["namespace"] or "", off)
 
 
-def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
+def _read(name: str, source: Path | str) -> Iterator[Readiness]:
     """Yield the readiness of each cluster in a file or behind an address. One that cannot be read has an `error`."""
     from chaosblink.platforms.hosts import _from_address
     from chaosblink.report._readiness import Readiness
 
     shown = str(source) if isinstance(source, Path) else _from_address.shown(source)
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
-    unread = Readiness([], [], shlex.join([option, shown]), _now(), 0, strict, cluster, shown)
+    unread = Readiness([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
     try:
         if isinstance(source, Path):
             yield _judged(name, source, _with_rules(source), {}, unread)

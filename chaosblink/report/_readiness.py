@@ -37,7 +37,6 @@ class Readiness:
     options: str
     began: datetime.datetime
     seconds: float
-    strict: bool = False
     cluster: str = ""
     source: str = ""
     """The file, or the address without its account."""
@@ -90,9 +89,7 @@ class Readiness:
             return 2
         if self._with(FAIL) or self._with(UNKNOWN):
             return 1
-        if self._with(NOT_CHECKED) or self._unshown():
-            return 1 if self.strict else 2
-        return 0
+        return 2 if self._with(NOT_CHECKED) or self._unshown() else 0
 
     @property
     def counts(self) -> str:

@@ -23,7 +23,7 @@ def test_without_a_file_the_suites_get_their_options(calls):
 
 
 @pytest.mark.parametrize(
-    ("options", "line"), [("--strict", "needs --platform"), ("--platform my.yaml --keep", "runs no suites")]
+    ("options", "line"), [("--output here", "needs --platform"), ("--platform my.yaml --keep", "runs no suites")]
 )
 def test_the_options_of_the_other_form_are_refused(calls, options, line):
     done = CliRunner().invoke(main, ["conformance", *options.split()])

@@ -183,19 +183,18 @@ def test_a_missing_service_is_not_also_expected(ask) -> None:
 @pytest.mark.parametrize(
     ("group", "kind", "code"),
     [
-        ("acid.zalan.do", "postgresql", 1),
-        ("postgres-operator.crunchydata.com", "PostgresCluster", 1),
-        ("stackgres.io", "SGCluster", 1),
-        ("databases.spotahome.com", "RedisFailover", 1),
-        ("argoproj.io", "Application", 1),
-        ("example.com", "Ledger", 1),
+        ("acid.zalan.do", "postgresql", 2),
+        ("postgres-operator.crunchydata.com", "PostgresCluster", 2),
+        ("stackgres.io", "SGCluster", 2),
+        ("databases.spotahome.com", "RedisFailover", 2),
+        ("argoproj.io", "Application", 2),
+        ("example.com", "Ledger", 2),
         ("secrets.hashicorp.com", "VaultStaticSecret", 0),
         ("cert-manager.io", "Certificate", 0),
     ],
 )
 def test_an_unknown_operators_database_is_named_as_not_read(ask, group: str, kind: str, code: int) -> None:
     answer = ask(
-        "--strict",
         "--manifests",
         "-",
         given=f"{SOUND}---\n{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: x}}}}",
@@ -204,7 +203,7 @@ def test_an_unknown_operators_database_is_named_as_not_read(ask, group: str, kin
     assert (f"the {kind} x was not read" in answer.text) == ("no obstacle" not in answer.text) == bool(code)
 
 
-@pytest.mark.parametrize(("options", "code"), [((), 2), (("--strict",), 1)])
+@pytest.mark.parametrize(("options", "code"), [((), 2), (("--strict",), 2)])
 def test_settings_from_outside_are_named_and_are_no_pass(ask, options: tuple[str], code: int) -> None:
     given = changed("metadata: {name: settings}", "metadata: {name: unrelated}")
     answer = ask(*options, "--manifests", "-", given=given)

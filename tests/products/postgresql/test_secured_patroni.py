@@ -47,7 +47,7 @@ def rules_without(cluster, folder, *keys, **more):
 
 @pytest.mark.parametrize("keys", ["etcd_ca.crt", "etcd_cert etcd_key", "patroni_ca.crt", "patroni_cert patroni_key"])
 def test_a_missing_file_is_named(cluster, tmp_path, keys):
-    said, found = rules_without(cluster, tmp_path, *keys.split()).command(1, "--strict")
+    said, found = rules_without(cluster, tmp_path, *keys.split()).command(2)
     assert "it is not known whether a server takes over. INCONCLUSIVE" in said
     assert all(key in found["postgresql-quorum"]["fix"] for key in keys.split())
 
@@ -57,7 +57,7 @@ def test_a_login_in_the_platform_file(cluster, tmp_path, caller):
     rules.content["postgresql"]["account"] |= {"patroni_username": "env:READER", "patroni_password": "env:SECRET"}
     caller("READER", "reader")
     caller("SECRET", "a-wrong-password")
-    assert "refuses the login" in rules.command(1, "--strict")[0]
+    assert "refuses the login" in rules.command(2)[0]
     caller("SECRET", PASSWORD)
     assert rules.command(0)[0].startswith("If db1 dies, db2 takes over and loses nothing. READY")
     assert not holds(tmp_path, PASSWORD)

@@ -74,7 +74,7 @@ def rules(content, tmp_path):
 
 def test_sound_servers_are_ready_and_nothing_is_written(rules, content, tmp_path):
     with only_read(client(content, "r1")):
-        said, found = rules.command(0, "--strict", "--verbose")
+        said, found = rules.command(0, "--verbose")
     assert said.startswith("If redis-r1 dies, redis-r2 or redis-r3 takes over and may lose writes. READY")
     assert all(name in said for name in found)
     assert not holds(tmp_path, PASSWORD)
@@ -168,10 +168,10 @@ def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):
     rules.content["redis"]["username"] = "reader"
     said, found = rules.command(2)
     assert "it is not known whether a server takes over. INCONCLUSIVE" in said
-    rules.command(1, "--strict")
+    rules.command(2)
     for grant in {each["fix"] for each in found.values() if each["status"] == "not checked"}:
         send(content, NAMES, grant.split("`")[1])
-    rules.command(0, "--strict")
+    rules.command(0)
 
 
 @rule("redis-eviction", LOSS, "Old keys make room", effect="writes fail", fix="evict", experiment="redis-master-kill")

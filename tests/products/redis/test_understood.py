@@ -32,7 +32,7 @@ def test_a_tuned_set_is_ready_says_that_it_is_asynchronous_and_fails_over(tmp_pa
     with SentinelSet(tmp_path, settings={"redis": TUNED}).running() as servers:
         rules = Rules(tmp_path, servers.content())
         rules.until("redis-redirection", "pass")
-        said = rules.command(0, "--strict")[0]
+        said = rules.command(0)[0]
         assert "lose about 10 s of confirmed writes (min-replicas-max-lag): Redis is always asynchronous" in said
         assert said.count("whether") == 1
         servers.do("r1: kill")
@@ -72,7 +72,7 @@ def test_the_verdict_is_inconclusive_until_the_name_is_turned_off(servers, tmp_p
     try:
         assert "it is not known whether a server takes over. INCONCLUSIVE" in rules.command(2)[0]
         rules.content["rules_off"] = {"redis-understood/replica-read-only": "Reports keep scratch keys there."}
-        assert "Reports keep scratch keys there." in rules.command(0, "--strict")[0]
+        assert "Reports keep scratch keys there." in rules.command(0)[0]
     finally:
         servers.do("redis: CONFIG SET replica-read-only yes")
 

@@ -118,7 +118,7 @@ def test_what_is_not_understood_is_named_until_it_is_turned_off(tmp_path):
     with VaultCluster(tmp_path, settings={"vault": tuned}).running() as servers:
         rules = Rules(tmp_path, servers.content())
         rules.until("vault-quorum", "pass")
-        assert "Not examined" not in rules.command(0, "--strict")[0]
+        assert "Not examined" not in rules.command(0)[0]
 
         cleanup = {"cleanup_dead_servers": True, "dead_server_last_contact_threshold": "1m", "min_quorum": 3}
         servers.ask("v1", "sys/storage/raft/autopilot/configuration", **cleanup)
@@ -134,6 +134,6 @@ def test_what_is_not_understood_is_named_until_it_is_turned_off(tmp_path):
             return sorted(each.split()[0] for each in rules.results()["vault-understood"].not_understood)
 
         until(lambda: named() == names, 60, "all are named", every=1)
-        assert "INCONCLUSIVE" in rules.command(1, "--strict")[0]
+        assert "INCONCLUSIVE" in rules.command(2)[0]
         rules.content["rules_off"] = {f"vault-understood/{name}": "A failover has proven it." for name in names}
-        rules.command(0, "--strict")
+        rules.command(0)

@@ -159,7 +159,6 @@ def _both_conformances(
     platforms: tuple[Path, ...],
     addresses: tuple[str, ...],
     output: Path | None,
-    strict: bool,
     **of_suites: Any,
 ) -> None:
     """Without --platform, --from, --chart or --manifests, it runs BlinkChamber's suites, which also write: quorum,
@@ -176,10 +175,10 @@ def _both_conformances(
         option = "--platform" if platforms else "--from"
         raise PlatformError(f"{option} runs no suites: it takes only --context, --output, --strict and --verbose")
     if platforms or addresses or reads_files:
-        chosen = {"platforms": platforms, "addresses": addresses, "output": output, "strict": strict}
+        chosen = {"platforms": platforms, "addresses": addresses, "output": output}
         _engine(_conformance.conformance, name=name, **chosen, **of_chart)
-    elif output or strict:
-        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform, --from, --chart or --manifests")
+    elif output:
+        raise PlatformError("--output needs --platform, --from, --chart or --manifests")
     else:
         click.get_current_context().invoke(suite_commands.conformance, name=name, **of_suites)
 

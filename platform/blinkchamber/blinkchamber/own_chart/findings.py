@@ -25,10 +25,10 @@ SETTLES_WITHIN_S = 45.0
 
 def conformance(name: str, file: Path) -> Readiness:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
-    readings = list(_conformance._read(name, file, strict=False))
+    readings = list(_conformance._read(name, file))
 
     def holds() -> bool:
-        readings.extend(_conformance._read(name, file, strict=False))
+        readings.extend(_conformance._read(name, file))
         return readings[-1].status not in (FAIL, UNKNOWN)
 
     if readings[-1].status in (FAIL, UNKNOWN):
