@@ -86,6 +86,12 @@ def test_a_run_keeps_the_warnings_of_its_check(check, serve, shop, monkeypatch):
     assert runs[0].checked["warnings"][0].startswith(warning)
 
 
+def test_no_load_is_searched_for_servers_that_break_a_rule(check, serve, shop):
+    _, entries = serve()
+    shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
+    assert "redis: appendonly is no" in check(1, "run --find-load redis-master-kill", **entries)
+
+
 def test_dead_sentinels_that_leave_no_majority_are_a_warning(check, serve, shop, tmp_path):
     dead = f"sentinel known-sentinel mymaster {LEADER} {free_port()} {'a' * 40}"
     _, entries = serve(watching=f"{dead}\nsentinel down-after-milliseconds mymaster 1000")

@@ -175,4 +175,5 @@ def test_a_storm_hits_and_leaves_nothing(machines, file):
     assert verdicts["fault-bites"] == verdicts["fault-is-gone"] == "pass", done.stdout
     assert verdicts["storm-loses-nothing"] in ("pass", "fail"), done.stdout
     assert verdicts["storm-redundant-after-every-wave"] == "pass", done.stdout
+    assert verdicts["redis-writes-within-after-storm-each"] == "pass", done.stdout
     assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)

@@ -1,0 +1,28 @@
+"""The round of a user's own experiment waits for redundancy after the last fault, and asks during none."""
+
+from pathlib import Path
+from types import SimpleNamespace
+
+from chaosblink.components import Redundancy
+from chaosblink.history import Event, write_lines
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.runs import rejoining
+from chaosblink.runs.experiment import Experiment
+
+
+def test_the_servers_are_asked_from_the_end_of_the_last_fault_until_they_are_redundant(tmp_path, monkeypatch):
+    answers, marks, timeline = iter([Redundancy(False, "r1 is down"), Redundancy(True, "")]), [], tmp_path / "timeline"
+    servers = SimpleNamespace(name="redis", redundant=lambda: next(answers))
+    monkeypatch.setattr(rejoining.components, "of", lambda *_: servers)
+    target = object.__new__(FileTarget)
+    target.parts = Parts({"redis": {"containers": ["r1", "r2"]}})
+    own = Experiment("mine", Path("mine.yaml"), {}, component="redis")
+
+    def marked(*events):
+        with rejoining.timed(target, own, timeline, lambda _, **said: marks.append(said["redundant"])):
+            write_lines(timeline, [Event(0, "fault", {"event": each}) for each in events])
+        return marks
+
+    assert marked("bitten", "reverted", "bitten") == []
+    assert marked("reverted") == [False, True]
