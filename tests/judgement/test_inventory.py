@@ -12,6 +12,7 @@ import pytest
 from chaosblink.judgement import inventory, own_tests
 from chaosblink.judgement.verdicts import WHOLE, write_verdicts
 from chaosblink.report import circumstances
+from chaosblink.runs import evidence
 from chaosblink.text_files import FileError
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
 from tests.support.synthetic_run import build
@@ -72,6 +73,15 @@ def test_a_loss_counts_until_the_file_is_restored(
     damage(run / name)
     assert words(run)[WHOLE] == words(run)[WHOLE] == "unknown"
     shutil.copytree(whole, run, dirs_exist_ok=True, ignore=shutil.ignore_patterns(inventory.FILE, "verdicts.json"))
+    assert words(run) == {}
+
+
+def test_a_recording_that_has_lost_its_writes_is_not_blamed_on_the_servers(run: Path) -> None:
+    evidence._note_lengths([run / RETRY])
+    kept = (history := run / RETRY / "history.jsonl").read_text()
+    empty(history)
+    assert {*words(run).values()} == {"unknown"}
+    history.write_text(kept)
     assert words(run) == {}
 
 
