@@ -24,6 +24,8 @@ APPLICATION_DOWN = (0, 7)
 """An application that refuses every request from the fault on is down, and our credentials are not blamed."""
 FULL_CORES = (0, 8)
 """A late time is not timed if the cores were full before the fault."""
+OWN_ACTIONS = (0, 8)
+"""An experiment has not run to its end if one of the user's own actions has failed."""
 
 LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
 _FIRST_STORED_BY = {"locust_rate": (0, 5), "machine_watched": (0, 2)}

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.judgement.verdicts import judge
 from chaosblink.report import summary
@@ -29,6 +30,10 @@ def _probed(met: bool) -> dict[str, Any]:
     return {"probes": [{"activity": {"name": "the portal answers"}, "tolerance_met": met}]}
 
 
+def _step(kind, provider, **result):
+    return {"activity": {"name": "tidy", "type": kind, "provider": {"type": provider}}, "status": "succeeded"} | result
+
+
 @pytest.mark.parametrize(
     ("journal", "word", "why"),
     [
@@ -37,6 +42,10 @@ def _probed(met: bool) -> dict[str, Any]:
         ({"steady_states": {"during": [_probed(False)], "after": _probed(True)}}, "fail", "the portal answers"),
         ({"status": "interrupted", "run": [{"activity": {"name": "tidy"}, "status": "failed"}]}, "unknown", "tidy"),
         ({"steady_states": {"before": _probed(True), "after": None}}, "unknown", "not probed again"),
+        ({"run": [_step("action", "process", output={"status": 3})]}, "unknown", "the action tidy exited with 3"),
+        ({"run": [_step("action", "python", status="failed")]}, "unknown", "the action tidy failed"),
+        ({"run": [_step("action", "process", output={"status": 0})]}, "pass", "ran to its end"),
+        ({"run": [_step("probe", "process", output={"status": 3})]}, "pass", "ran to its end"),
         (None, "unknown", "journal.json is missing"),
     ],
 )
@@ -44,7 +53,7 @@ def test_a_custom_experiment_must_keep_its_own_steady_state(journal: Any, word: 
     folder = tmp_path / "mine/round-01"
     folder.mkdir(parents=True)
     (tmp_path / "run.json").write_text(json.dumps({"records": ADDED}))
-    (folder / "round.json").write_text("{}")
+    (folder / "round.json").write_text(json.dumps({"rules": RULES}))
     if journal:
         (folder / "journal.json").write_text(json.dumps({"status": "completed"} | journal))
     [verdict] = [each for each in judge(tmp_path) if each.promise == "own-steady-state"]
@@ -63,4 +72,4 @@ def test_a_custom_experiment_must_lose_no_write(breakage: str, word: str, lost: 
     words = {each.promise: each.verdict for each in judge(tmp_path)}
     assert (words["own-postgresql-loses-nothing"], words["own-vault-loses-nothing"]) == (word, "pass")
     publish(tmp_path)
-    assert summary.read(tmp_path).faults[0].data.measured == lost
+    assert summary.read(tmp_path).faults[0].data.measured == f"{lost}; 446 not looked for"  # stock writes have no ids

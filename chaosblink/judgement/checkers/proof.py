@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, Literal
 
 from chaosblink.history import Event
+from chaosblink.judgement._releases import OWN_ACTIONS, applies
 from chaosblink.judgement.checkers.coverage import _cut_short, _without_load, coverage, too_thin
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
@@ -65,6 +67,8 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     if journal["status"] != "completed":
         failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
         return unknown(f"the experiment was {journal['status']}" + (f"; failed: {names(failed)}" if failed else ""))
+    if applies(OWN_ACTIONS, recorded.settings) and (failed := [*filter(None, map(_failure, journal.get("run", ())))]):
+        return unknown(f"the experiment did not run as written: {names(failed)}")
     if states.get("before") and not (states.get("after") or states.get("during")):
         return unknown("the steady state was not probed again after the fault")
     return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
@@ -173,3 +177,15 @@ def recording(recorded: Round, bound: float) -> Finding:
     if thin or missing > bound:
         return Finding.of("unknown", missing, *thin or [f"{missing:g} % of due operations were not issued"])
     return Finding("pass", missing, f"{len(paths)} paths checked, at most {missing:g} % of due operations not issued")
+
+
+def _failure(step: Mapping[str, Any]) -> str:
+    """Say how an action of the user's has failed. The Chaos Toolkit goes on after it, and ignores an exit code."""
+    activity = step["activity"]
+    provider, name = activity.get("provider", {}), activity["name"]
+    if activity.get("type") != "action" or provider.get("module", "").startswith("chaosblink."):
+        return ""
+    if step.get("status") == "failed":
+        return f"the action {name} failed"
+    code = provider.get("type") == "process" and (step.get("output") or {}).get("status")
+    return f"the action {name} exited with {code}" if code else ""
