@@ -189,6 +189,8 @@ class Earlier:
         signature.check_unsigned(gate)
         if (gate / RUN).exists() or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
             raise PlatformError(f"--gate {gate}: name a folder of its own, inside an existing one of yours")
+        if (gate / _FIRST).exists() and not (gate / FIGURES).exists():
+            raise PlatformError(f"--gate {gate} has lost its {FIGURES}: restore it, or remove the folder to start anew")
         last = snapshot_of(gate) if (gate / FIGURES).exists() else None
         first = snapshot.read(gate / _FIRST, Snapshot) if last and (gate / _FIRST).exists() else last
         return replace(self, baseline=last, gate=gate, _first=first)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.instances import PlatformError
 from chaosblink.report import circumstances, earlier, signing
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
@@ -42,6 +43,12 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
     monkeypatch.undo()
     edit(gate / "figures.json", lambda each: each["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[1]))
     assert night("14") == (2, "13")
+
+
+def test_a_gate_that_has_lost_its_last_figures_does_not_start_anew(tmp_path):
+    (tmp_path / "first.json").write_text("{}")
+    with pytest.raises(PlatformError, match=r"has lost its figures\.json"):
+        Earlier()._gated(tmp_path)
 
 
 def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monkeypatch):
