@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import fnmatch
+import re
 from collections.abc import Callable
 from dataclasses import replace
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
 from chaosblink import components, methods
 from chaosblink.components.other_servers import is_other
 from chaosblink.instances import PlatformError
+from chaosblink.maintenance.definition import NAME as WATCHED
 from chaosblink.methods import Description
+from chaosblink.platforms.method_settings import EXPERIMENTS
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.plugins import installed
 from chaosblink.runs import experiment, for_platform, refusals, without
@@ -18,6 +23,9 @@ from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.experiment_environment import with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.variables import check_used
+
+_ALIKE = 0.92
+"""Names that are this similar differ by one or two letters."""
 
 
 def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
@@ -44,6 +52,7 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
         back_within = description.settings(own.component, own.name).back_within
         return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
 
+    _check_names(parts, [*possible, WATCHED, *(Path(said).stem for said in options.experiments)])
     if options.experiments:
         found = experiment.named(options, find)
         return _with_values(found, options, description, complain) if options.variables or options.var_files else found
@@ -54,6 +63,22 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
     else:
         wanted = [each for each in possible.values() if DEFAULT in each.tags]
     return [each for each in wanted if not refusals.lacking(each, parts)] or wanted
+
+
+def _check_names(parts: Parts, known: list[str]) -> None:
+    """Raise PlatformError for an entry of `experiments` that is a slip for a known name, so that no limit is lost.
+
+    Any other name may be that of a user's own experiment which is not part of this run.
+    """
+    for name in parts.content.get(EXPERIMENTS, {}):
+        if fnmatch.filter(known, name) or without.of_one_server(name, parts):
+            continue
+        if (file := Path(name)).suffix in (".yaml", ".yml", ".json"):
+            raise PlatformError(f"{EXPERIMENTS}.{name} names a file: write {file.stem}")
+        # A name that differs only in its digits is that of a variant.
+        close = get_close_matches(name, known, cutoff=_ALIKE)
+        if slips := [each for each in close if re.sub(r"[\d-]", "", each) != re.sub(r"[\d-]", "", name)]:
+            raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {slips[0]}?")
 
 
 def _with_values(

@@ -1,6 +1,7 @@
 """The experiments of a platform file, and the promises that each one gets."""
 
 import sys
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,6 +9,7 @@ import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import plugins
+from chaosblink.instances import PlatformError
 from chaosblink.methods import Description
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import job
@@ -67,6 +69,20 @@ def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_p
     [kill] = file_choice.experiments(parts, Options())
     found = for_platform.promised([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
     assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
+
+
+@pytest.mark.parametrize(
+    ("name", "why"),
+    [
+        ("postgresql-primry-kill", "did you mean postgresql-primary-kill"),
+        ("mine.yaml", "write mine"),
+        *((name, "") for name in ("mine", "postgresql-primary-kill-2", "postgresql-*", "watched-maintenance")),
+    ],
+)
+def test_a_slip_in_an_experiments_name_loses_no_limit(tmp_path, name, why):
+    parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{{name}: {{back_within: 2s}}}}"))
+    with pytest.raises(PlatformError, match=why) if why else nullcontext():
+        assert file_choice.experiments(parts, Options())
 
 
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
