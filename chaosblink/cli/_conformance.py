@@ -8,7 +8,7 @@ import shlex
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from itertools import pairwise
@@ -55,6 +55,17 @@ def _withdraw(folder: Path | str | None) -> None:
         withdraw(Path(folder))
 
 
+def _once(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
+    """Return an option that is refused if it is repeated, because only its last value would be read."""
+
+    def only(_context: click.Context, _option: click.Parameter, values: tuple[str, ...]) -> str | None:
+        if len(values) > 1:
+            raise click.UsageError(f"{flag} is given {len(values)} times: run one command for each")
+        return next(iter(values), None)
+
+    return click.option(flag, multiple=True, callback=only, metavar=metavar, help=text)
+
+
 @click.command(cls=_Withdrawing)
 @name_option
 @click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM} (repeatable).")
@@ -66,14 +77,14 @@ def _withdraw(folder: Path | str | None) -> None:
     metavar="FILE",
     help="YAML file that describes your servers (repeatable).",
 )
-@click.option("--chart", metavar="CHART", help="Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
+@_once("--chart", "CHART", "Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
 @click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="A chart's values (repeatable).")
 @click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="A value of a chart (repeatable).")
 @click.option("--set-string", "texts", multiple=True, metavar="KEY=TEXT", help="Like --set, but always text.")
 @click.option("--release", metavar="NAME", help="For a chart: the release's name [default: release-name].")
 @click.option("--namespace", metavar="NAME", help="For a chart or manifests: the release's namespace.")
 @click.option("--chart-version", metavar="VERSION", help="For a chart in a repository [default: the newest].")
-@click.option("--manifests", metavar="PATH", help="Read rendered manifests: a file, a folder, or - for standard input.")
+@_once("--manifests", "PATH", "Read rendered manifests: a file, a folder, or - for standard input.")
 @click.option(
     "--rules-off",
     type=click.Path(path_type=Path),

@@ -17,13 +17,17 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
-_OTHER_STORES = "(?i)mysql|mariadb|mongo|xtradb|cockroach|cassandra|dragonfly|etcd|consul|zookeeper"
-"""Names in the images of databases that no rule judges."""
+_STORES = re.compile(
+    r"(?i)(postgres(ql)?|postgis|pgvector|timescaledb(-ha)?|redis(-stack(-server)?)?|valkey|keydb|dragonfly|memcached"
+    r"|mysql|mariadb(-galera)?|mongo(db)?|percona-.*|cockroach|cassandra|clickhouse(-server)?|mssql/server|elasticsearch"
+    r"|opensearch|etcd|consul|zookeeper)"
+)
+"""The images of databases, also of those whose variants no rule recognizes."""
 _RUNS_NO_SERVERS = re.compile(
     r"(.+\.)?("
     r"cert-manager\.io|external-secrets\.io|secrets\.hashicorp\.com|bitnami\.com"  # certificates and secrets
     r"|istio\.io|linkerd\.io|cilium\.io|projectcalico\.org|traefik\.io|containo\.us|konghq\.com"  # networks
-    r"|projectcontour\.io|envoyproxy\.io|nginx\.org|openshift\.io|gke\.io|cloud\.google\.com|elbv2\.k8s\.aws"
+    r"|projectcontour\.io|envoyproxy\.io|nginx\.org|(route|security|image)\.openshift\.io|gke\.io|cloud\.google\.com|elbv2\.k8s\.aws"
     r"|keda\.sh|kyverno\.io|gatekeeper\.sh|velero\.io"  # scaling, policies and backups
     r"|integreatly\.org|victoriametrics\.com|opentelemetry\.io|monitoring\.googleapis\.com"  # monitoring
     r")"
@@ -49,11 +53,18 @@ def stores(release: Subject) -> Found:
         yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
     stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
-    for pods in stateful:
-        if any(re.search(_OTHER_STORES, text(box.spec, "image")) for box in pods.containers):
+    for pods in unknown:
+        if pods.object.kind in ("StatefulSet", "Deployment") and any(map(_is_a_store, pods.containers)):
             yield Unknown(f"{pods} runs a database that BlinkChaos does not know")
     if names := [one.object.name for one in stateful]:
         yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
+
+
+def _is_a_store(box: Container) -> bool:
+    """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
+    path = re.sub(r"@.*|:[^/]*$", "", text(box.spec, "image")).split("/")
+    is_its_image = any(_STORES.fullmatch("/".join(path[-parts:])) for parts in (1, 2))
+    return is_its_image and (box.workload.object.kind == "StatefulSet" or bool(box.ports) or not box.words)
 
 
 @rule(

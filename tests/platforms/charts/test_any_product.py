@@ -6,6 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import _conformance
+from chaosblink.cli._conformance import conformance
 from chaosblink.platforms._charts import helm
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
@@ -231,6 +232,28 @@ def test_unknown_servers_are_no_pass_and_the_answer_names_the_run(ask, given: st
     assert why in " ".join(answer.text.split())
     assert "`chaosblink run " in answer.stored["answer"]
     assert "<failure" in (answer.folder / "junit.xml").read_text()
+
+
+@pytest.mark.parametrize(
+    ("kind", "container", "code"),
+    [
+        ("StatefulSet", "image: 'pgvector/pgvector:pg16'", 2),
+        ("StatefulSet", "image: 'registry.test:5000/mssql/server@sha256:0a'", 2),
+        ("Deployment", "image: 'mysql:8'", 2),
+        ("Deployment", "image: 'mysql:8', command: [sleep, infinity]", 0),
+        ("Deployment", "image: prom/mysqld-exporter", 0),
+    ],
+)
+def test_a_database_that_no_rule_judges_is_no_pass(ask, kind, container, code):
+    pods = f"{{replicas: 1, template: {{spec: {{containers: [{{name: db, {container}}}]}}}}}}"
+    given = f"{SOUND}---\n{{apiVersion: apps/v1, kind: {kind}, metadata: {{name: db}}, spec: {pods}}}"
+    assert ask("--manifests", "-", given=given).code == code
+
+
+@pytest.mark.parametrize("option", ["--chart", "--manifests"])
+def test_a_second_source_is_refused_and_not_dropped(option):
+    answer = CliRunner().invoke(conformance, [option, "broken.yaml", option, "-"], input=SOUND)
+    assert (answer.exit_code, "is given 2 times" in answer.output) == (2, True)
 
 
 def test_sound_manifests_are_clean_in_every_output(ask) -> None:
