@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import sys
 from functools import cache
 from importlib.metadata import EntryPoint, distributions
@@ -15,12 +14,6 @@ from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 
 PREFIX = "chaosblink."
-FOLDERS = {
-    "components": ("components", r"name(: str)? = .{name}."),
-    "faults": ("faults", r"def inject\(|name = .{name}."),
-    "stores": ("clients/stores", r"server(: .*)? = "),
-}
-"""For a group, the engine's folder in which a module needs no entry point, and a line that its class must have."""
 
 
 @cache
@@ -37,20 +30,6 @@ def _entry_points() -> list[EntryPoint]:
     return found
 
 
-def _dropped_in(group: str) -> list[EntryPoint]:
-    """Return an entry point for each module in a group's folder that has a class of its own name, as `PacketLoss`."""
-    if group not in FOLDERS:
-        return []
-    folder, line = FOLDERS[group]
-    found = []
-    for file in sorted((Path(__file__).parent / folder).glob("[a-z]*.py")):
-        name, kind = file.stem.replace("_", "-"), file.stem.title().replace("_", "")
-        its_line = rf"(?m)^class {re.escape(kind)}\b.*\n(([ #].*)?\n)*? +({line.format(name=re.escape(name))})"
-        if re.search(its_line, file.read_text("utf-8", "replace")):
-            found.append(EntryPoint(name, f"{PREFIX}{folder.replace('/', '.')}.{file.stem}:{kind}", PREFIX + group))
-    return found
-
-
 def installed(group: str) -> dict[str, EntryPoint]:
     """Return the entry points of a group such as `checkers` by name, without importing anything."""
     return dict(_by_name(group))
@@ -58,8 +37,7 @@ def installed(group: str) -> dict[str, EntryPoint]:
 
 @cache
 def _by_name(group: str) -> dict[str, EntryPoint]:
-    declared = {each.name: each for each in _entry_points() if each.group == PREFIX + group}
-    return declared | {each.name: each for each in _dropped_in(group) if each.name not in declared}
+    return {each.name: each for each in _entry_points() if each.group == PREFIX + group}
 
 
 def load(group: str, name: str) -> Any:

@@ -17,8 +17,6 @@ from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.terminal import ENCODING
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
-from tests.support.old_names import pytest_configure as pytest_configure
-from tests.support.old_names import pytest_itemcollected as pytest_itemcollected
 
 for name in ("CLICOLOR_FORCE", "FORCE_COLOR", "NO_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", ENCODING):
     os.environ.pop(name, None)

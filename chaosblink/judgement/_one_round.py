@@ -8,7 +8,7 @@ from functools import partial
 from math import inf, isfinite
 from typing import SupportsFloat
 
-from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_trouble
+from chaosblink.judgement import _harm, _out_of_sight, _unwell, early_rounds, not_timed, own_making, own_trouble
 from chaosblink.judgement._releases import SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall
@@ -98,8 +98,6 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
         if wait := _fixed_wait(recorded, promise, finding, allowed):
             return finding.plus(wait)
         if not applies(SLOW_STRETCHES, recorded.settings):
-            from chaosblink._retired import early_rounds
-
             return early_rounds.reconsidered(recorded, promise, finding, check)
     if not applies(SLOW_STRETCHES, recorded.settings):
         return finding

@@ -151,6 +151,7 @@ def read(
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
         content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
+        experiment_parts.upgrade(content)
         return parsed(file, with_variables(_completed(file, content, description), variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))

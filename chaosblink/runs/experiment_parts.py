@@ -22,6 +22,19 @@ _WITH_CLIENTS = {
     "cut off from its peers, but not from its clients": "cut off from its peers and its clients",
 }
 """How our titles change if `clients: true` cuts off the clients too."""
+_RENAMED_CONTROLS = dict.fromkeys(
+    ("chaosblink.placement", "chaosblink.runs.placement", "chaosblink.runs.move_to_worker"),
+    "blinkchamber.cluster.move_to_worker",
+)
+"""The modules that experiment files of 0.1.0 name, each with its present name."""
+
+
+def upgrade(content: dict[str, Any]) -> None:
+    """Give the controls of a file from an earlier release their present names."""
+    for control in content.get("controls", ()):
+        provider = control.get("provider", {})
+        if present := _RENAMED_CONTROLS.get(provider.get("module", "")):
+            provider["module"] = present
 
 
 def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:

@@ -5,9 +5,6 @@ from __future__ import annotations
 import importlib
 import pkgutil
 import re
-import subprocess
-import sys
-from pathlib import Path
 
 import click
 import pytest
@@ -81,9 +78,3 @@ def test_an_installation_without_entry_points_is_told_to_reinstall(monkeypatch: 
     monkeypatch.setattr(plugins, "_by_name", plugins._by_name.__wrapped__)
     result = CliRunner().invoke(help_page.ByTask("x", tasks=cli.TASKS), words)
     assert (result.exit_code, result.output) == (2, f"chaosblink: {help_page.REINSTALL}\n")
-
-
-def test_an_old_import_without_entry_points_says_to_install_again() -> None:
-    command = [sys.executable, "-S", "-E", "-c", "import chaosblink.experiments.session"]  # -S hides the installation
-    done = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)
-    assert "install it again" in done.stderr.splitlines()[-1]

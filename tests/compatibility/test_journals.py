@@ -47,7 +47,7 @@ def release(tmp_path_factory):
     def inject(place, where, fault, followers):
         arguments = {"followers": followers} if fault == "lag" else ARGUMENTS.get(fault, {})
         words = [sys.executable, "-P", "-m", "tests.support.injection.left_open", place, where, fault]
-        environment = os.environ | {"PYTHONPATH": path, "CHAOSBLINK_OLD_NAMES": "on"}
+        environment = os.environ | {"PYTHONPATH": path}
         assert call(*words, json.dumps(arguments), env=environment).startswith(str(folder))
 
     return inject

@@ -33,8 +33,6 @@ def messages() -> str:
     """Return all texts in the source. Comments and docstrings are left out, because they may keep an old wording."""
     texts = []
     for file in (file for folder in SOURCES for file in (ROOT / folder).rglob("*.py")):
-        if any(part.startswith("_retired") for part in file.relative_to(ROOT).parts):
-            continue
         nodes = list(ast.walk(ast.parse(file.read_bytes())))
         docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
         texts += [str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings]

@@ -175,15 +175,3 @@ def test_a_partition_is_removed_while_the_pod_has_no_process(pod: int, tmp_path:
     assert node.dropped(instance) is not None
     node.rejoin(instance)
     assert _reaches(pod, THERE)
-
-
-@pytest.mark.old_names
-def test_a_pod_can_still_be_made_to_refuse_connections(pod: int) -> None:
-    partition = Partition(list)
-    partition.refuse(pod)  # type: ignore[attr-defined]
-    knock = f"import socket; socket.create_connection(({HERE!r}, 9), 2)"
-    command = ["ip", "netns", "exec", f"cut-{os.getpid()}-rest", sys.executable, "-c", knock]
-    assert "ConnectionRefusedError" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
-    assert partition.dropped(pod)
-    partition.mend(pod)
-    assert partition.dropped(pod) is None

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from blinkchamber.runs.run import run
-from chaosblink._retired.early_rounds import allowance
 from chaosblink.history import Event, Operation
 from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.early_rounds import allowance
 from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment, still_disturbed
 from chaosblink.platforms import PlatformError

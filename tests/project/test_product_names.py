@@ -12,8 +12,6 @@ PRODUCT = re.compile(r"(?i)\w*(?:redis|sentinel|postgres|pgpool|vault|zitadel)\w
 EXAMPLE = re.compile(r"\b(as in|like|such as) .*")
 RELEASED = {"redis_wait"}
 """A key of experiment files."""
-RETIRED = ("_old_names.py", "_retired/sentinel_warnings.py")
-"""They also hold what has left a product's folder."""
 LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
@@ -42,7 +40,7 @@ def test_no_code_outside_a_products_folder_names_it() -> None:
     found = {}
     for file in ENGINE.rglob("*.py"):
         name, text = file.relative_to(ENGINE).as_posix(), file.read_text()
-        if not name.startswith(("products/", *RETIRED)) and PRODUCT.search(text):
+        if not name.startswith("products/") and PRODUCT.search(text):
             found[name] = set(words(ast.parse(text))) - RELEASED - LEFT.get(name, set())
     assert {name: named for name, named in found.items() if named} == {}
 

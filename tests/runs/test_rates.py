@@ -70,20 +70,6 @@ def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_o
     assert [path.interval_ms for path in rates.chosen({}, 0, {}).applied(paths)] == [200, 800, 1000]
 
 
-@pytest.mark.old_names
-def test_rates_are_lowered_with_a_reason_and_never_raised(tmp_path: Path) -> None:
-    first = rates.chosen(USUAL, 1, {"rates": {"connections": 8}})
-    (tmp_path / "run.json").write_text(json.dumps({"seed": 7} | first.facts()))
-    assert rates.lower(tmp_path, rates.QUARTER, "after round 2 of edge-kill", 3.61)
-    assert not rates.lower(tmp_path, rates.HALF, "later", 2.3)
-    assert [rate.interval_ms for rate in rates.of_run(tmp_path).paths.values()] == [800, 125, 125]
-    stored = json.loads((tmp_path / "run.json").read_text())
-    assert stored["seed"] == 7
-    assert (
-        "halved at first, and quartered after round 2 of edge-kill, because work took 3.6" in stored["rates"]["summary"]
-    )
-
-
 def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
     chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, QUIET, {})
     assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)

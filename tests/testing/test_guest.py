@@ -31,7 +31,7 @@ def test_it(chaos, request):
     assert not request.node.get_closest_marker("chaos")
     assert chaos == "ours"
     loaded = {name for name in sys.modules if name.startswith("chaosblink.")}
-    assert loaded == {"chaosblink._old_names", "chaosblink.pytest_plugin"}
+    assert loaded == {"chaosblink.pytest_plugin"}
 """
 DATABASE = {"service": "127.0.0.1:5432", "account": {"password": "env:PASSWORD"}}
 

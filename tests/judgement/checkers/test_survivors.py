@@ -363,12 +363,6 @@ def test_two_leaders_in_turn_are_never_allowed() -> None:
     assert single_leader.check(a_round(turns), 0, changes=2).verdict == "fail"
 
 
-@pytest.mark.old_names
-def test_the_terms_of_leaders_can_still_be_listed() -> None:
-    orderly = [ack(server, 10_000 * turn + n) for turn, server in enumerate("abab") for n in (0, 2000, 4000)]
-    assert pytest.importorskip("blinkchamber.checkers._retired").terms(orderly) == list("abab")
-
-
 def test_successive_leaders_are_distinguished_from_concurrent_ones() -> None:
     orderly = [ack(server, 10_000 * turn + n) for turn, server in enumerate("abab") for n in (0, 2000, 4000)]
     follow = [role(15_000, "a", "standby"), role(25_000, "b", "standby"), role(34_000, "a", "standby")]

@@ -175,13 +175,6 @@ def test_servers_that_all_work_at_once_and_masters_of_other_sets_are_not_two_lea
     assert both.store == "redis-2"
 
 
-@pytest.mark.old_names
-def test_stale_claims_can_still_be_left_out_of_role_events() -> None:
-    retired = pytest.importorskip("blinkchamber.checkers._retired")
-    roles = retired.without_returns(failover.roles_under_fault(held(THAWS)), T0)
-    assert failover.failover(roles, T0).promotions == [NEW]
-
-
 def test_a_refusal_shows_that_clients_tried_the_new_leader_while_the_old_one_still_accepted_writes() -> None:
     recorded = held({10: "standby"}, *writes(OLD, 0, 7), served_s=10)
     assert single_leader.check(recorded, 0).verdict == "unknown"

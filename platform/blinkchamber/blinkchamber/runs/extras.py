@@ -10,7 +10,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from blinkchamber._moved import present_name
 from blinkchamber.clients import routes
 from blinkchamber.components.identity import runs_program
 from chaosblink.clients.extras import Extras
@@ -82,7 +81,7 @@ class PlatformExtras(Extras):
     def prepare(self, controls: list[dict[str, Any]], folder: Path) -> bool:
         """Move the victims of node faults to workers; PlatformError on failure."""
         providers = [control.get("provider", {}) for control in controls]
-        moves = [each for each in providers if MOVER in (each.get("module"), present_name(each.get("module", "")))]
+        moves = [each for each in providers if each.get("module") == MOVER]
         for provider in moves:
             command = [sys.executable, "-P", "-m", MOVER, json.dumps(provider.get("arguments", {}))]
             folder.mkdir(exist_ok=True)

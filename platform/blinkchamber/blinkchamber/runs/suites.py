@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shlex
-import sys
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -39,11 +38,6 @@ class _Run:
 
     def __init__(self, session: object) -> None:
         self._session, self.interrupted = session, False
-
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_load_initial_conftests(self) -> None:
-        """Keep the import hooks for old names ahead of pytest's, which claims every package that has a plugin."""
-        sys.meta_path.sort(key=lambda finder: finder.__module__ != "blinkchamber._moved")
 
     def pytest_configure(self, config: pytest.Config) -> None:
         """Called by pytest before it collects anything."""

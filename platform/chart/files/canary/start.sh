@@ -7,5 +7,4 @@ set -eu
 umask 077
 mkdir -p "$DATA"
 cd "$DATA"
-# platform/blinkchamber/blinkchamber/servers/canary.py, by the name that images of earlier releases know too.
 exec "${PYTHON:-python3}" -m blinkchamber.servers.canary

@@ -8,7 +8,7 @@ from math import inf
 from chaosblink.history import Operation
 from chaosblink.judgement import machine
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
-from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -45,11 +45,6 @@ def allowance(recorded: Round) -> tuple[float, str]:
     return (_stretch(found), str(found)) if found else (1.0, "")
 
 
-def wants_repeat(recorded: Round) -> bool:
-    """Return whether our clients fell behind. The round is then retried, whether it passed or failed."""
-    return bool(disturbance(recorded))
-
-
 def without_slow(recorded: Round, stretch: float) -> Round:
     """Return the round with the operations excused that timed out during one brief slowdown of the machine."""
     stalled = stalls(recorded)
@@ -83,9 +78,3 @@ def stalled_ms(recorded: Round, outage_ms: float) -> float:
 def _stretch(found: machine.Machine) -> float:
     """Return the factor by which the machine extends promised times, 1 to MOST."""
     return min(MOST, max(1.0, found.pace or 1.0) / max(1 - found.others, 1 / MOST))
-
-
-class Machine:
-    """The retired member of `judgement.machine.Machine`."""
-
-    stretch = property(_stretch)
