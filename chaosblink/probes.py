@@ -18,6 +18,7 @@ from chaosblink.activities import detects_in_s, failing
 from chaosblink.arguments import add_activities, convert_calls
 from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import Logins
+from chaosblink.components.server import Redundancy
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import HOLD
 from chaosblink.injection import driver, journal
@@ -81,7 +82,7 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
 def _wait_for_redundancy(component: str, within: float) -> str:
     """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
     asked, due = _component(component), 0.0
-    said: list[components.Redundancy] = []
+    said: list[Redundancy] = []
 
     def question() -> bool:
         nonlocal due
@@ -219,7 +220,7 @@ def _logged_in(logins: Logins) -> bool:
     return not why
 
 
-def _redundant(asked: components.Component, before: components.Redundancy | None = None) -> components.Redundancy:
+def _redundant(asked: components.Server, before: Redundancy | None = None) -> Redundancy:
     """Ask, and write the answer to the timeline and the log if it differs from the one before."""
     answer = asked.redundant()
     if answer != before and not asked.service.has(ENDPOINT):  # an endpoint shows no redundancy
@@ -234,7 +235,7 @@ def _patience(within: float | None) -> float:
     return STEADY_IN_CLUSTER_S if extras.of(_target()).servers_move else STEADY_WITHIN_S
 
 
-def _component(name: str) -> components.Component:
+def _component(name: str) -> components.Server:
     with failing():
         return components.of(_target(), name)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import random
-import signal
 import time
 from pathlib import Path
 
@@ -20,8 +19,6 @@ RETRY_AFTER_S = 1.0
 """The mean pause before a person tries again."""
 BEHIND_NS = 250_000_000
 """An arrival that is later than this is not sent, because catching up would be a burst above the stated rate."""
-LIGHTEST_RATE = 2.0
-"""Requests a second after SIGUSR1."""
 LONGEST_GAP_S = 5.0
 """The most seconds between two people; a run takes a longer silence for a generator that has stopped."""
 
@@ -39,7 +36,6 @@ class Arrivals(User):
         self._idle: list[IdentityUser] = []
         self._requests = 0
         """The requests of a visit, which differ between providers; 0 until a login has succeeded."""
-        gevent.signal_handler(signal.SIGUSR1, self._lighten)
         gc.freeze()  # a collection of everything that was imported would delay arrivals
         if options.precedence:
             take_precedence()
@@ -68,9 +64,6 @@ class Arrivals(User):
 
     def _gap_s(self) -> float:
         return min(self._requests / self._rate or 1.0, LONGEST_GAP_S) * int(self._sources)
-
-    def _lighten(self) -> None:
-        self._rate = min(self._rate, LIGHTEST_RATE)
 
     def _new_person(self) -> IdentityUser:
         self.person.host = self.host

@@ -16,17 +16,19 @@ from chaosblink import text_files, yaml_files
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
+from chaosblink.judgement._impact.downtime import downtimes
+from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, UNKNOWN, Judged, word_of
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
 from chaosblink.judgement.verdicts import judge, read_verdicts
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.report import answers
-from chaosblink.report.answers import seconds
+from chaosblink.report._cells.answer import AFTER, NOT_MEASURED, Answer
+from chaosblink.report._judged_run import with_promises
 from chaosblink.report.conditions import text
-from chaosblink.report.downtime import Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, measure_run
-from chaosblink.report.summary import with_promises
 from chaosblink.report.terminal import plain
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, UNKNOWN, Row, word_of
+from chaosblink.report.verdict_view import Row
 
 PAGE = ROOT / "docs" / "results.md"
 BROKEN, INTERRUPTED, NOT_JUDGED, LATE, KEPT = OUTCOMES = "broken", "interrupted", "not judged", "not timed", "kept"
@@ -161,8 +163,8 @@ def _without_writes(results: Results) -> str:
     found = [downtimes(each.judged, each.figures.rounds)[0] for each in results]
     rounds = [away for each in found for away in (*each.rounds, *each.aside)]
     if not rounds:
-        return answers.NOT_MEASURED
-    bounds = (seconds(each.bound) + answers.AFTER.get(each.checker, "") for each in found if each.bound)
+        return NOT_MEASURED
+    bounds = (seconds(each.bound) + AFTER.get(each.checker, "") for each in found if each.bound)
     limit = ", ".join(dict.fromkeys(bounds))
     said = _median_and_worst([away.ms for away in rounds], all(away.complete for away in rounds))
     return f"{said} ({limit})" if limit else said
@@ -172,7 +174,7 @@ def _without_logins(results: Results) -> str:
     every = [answers.logins(each.judged, [one]).figures for each in results for one in each.figures.rounds]
     times = [ms for figures in every if (ms := figures.get("down")) is not None]
     if not times:
-        return answers.NOT_MEASURED
+        return NOT_MEASURED
     said = _median_and_worst(times, not any(figures.get("never_back") for figures in every))
     limit = ", ".join(dict.fromkeys(seconds(bound) for figures in every if (bound := figures.get("promised"))))
     return f"{said} ({limit})" if limit else said
@@ -184,7 +186,7 @@ def _median_and_worst(times: Sequence[float], all_ended: bool) -> str:
     return said if middle == worst else f"{middle.removesuffix(' s')} / {said}"
 
 
-def _answer(question: Callable[..., answers.Answer], results: Results) -> answers.Answer:
+def _answer(question: Callable[..., Answer], results: Results) -> Answer:
     hit = [each for each in results if _rounds([each]) != "0"]
     return question(
         [pair for each in hit for pair in each.judged], [one for each in hit for one in each.figures.rounds]

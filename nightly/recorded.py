@@ -9,7 +9,7 @@ from pathlib import Path
 
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.recorded_run import Run, _facts, read_run
 from chaosblink.report import conditions, signing, summary
 from chaosblink.report._overview.view import cell

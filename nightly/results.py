@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement._impact.rulings import FAIL, key, word_of
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.recorded_run import RUN
 from chaosblink.report import comparison_view, highest_load, summary
 from chaosblink.report._night import evidence_of
 from chaosblink.report.combining import SUITES
-from chaosblink.report.outcome import Outcome, decide, key
-from chaosblink.report.verdict_view import FAIL, WORDS, Row, sentence, word_of
+from chaosblink.report.outcome import Outcome, decide
+from chaosblink.report.verdict_view import WORDS, Row, sentence
 from chaosblink.signoff import _gate, comparison
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly import baselines, nights, recorded, rules, steps

@@ -10,7 +10,6 @@ from typing import Any
 import click
 import cloup
 
-from chaosblink import REINSTALL as REINSTALL
 from chaosblink import plugins
 from chaosblink.cli.errors import CommandLine
 

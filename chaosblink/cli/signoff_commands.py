@@ -91,7 +91,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
 
 def _end_comparison(worse: list[str], doubt: str, limit: str = "") -> NoReturn:
     """Print the answer as the last line, and exit with its code."""
-    from chaosblink.judgement.checkers.finding import names
+    from chaosblink.judgement.checkers.facts import names
 
     _print(f"WORSE: {names(worse)}" if worse else f"CANNOT TELL: {doubt}" if doubt else f"NOT WORSE{limit}")
     sys.exit(1 if worse else 2 if doubt else 0)

@@ -1,7 +1,7 @@
 """`python -m chaosblink.clients SPEC.json`: run all paths of a spec until told to stop.
 
 Stops at SIGTERM or SIGINT, when a pipe on stdin is closed, or when the parent is gone; open operations are finished
-within their deadlines first. SIGUSR1 drops it to the lightest load. Prints one JSON line a second:
+within their deadlines first. Prints one JSON line a second:
 {"path": {"ok": n, "fail": n, "unknown": n, "due": n}, ...}.
 """
 
@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import resource
-import signal
 import sys
 import time
 from functools import partial
@@ -43,7 +42,6 @@ async def run(spec: Spec) -> None:
         (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix, most_open)
         for path, most_open in (_budget.fitted(spec, each) for each in spec.paths)
     ]
-    asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, _lighten, probers)
     chores = [asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _tell(recorder), follows)]
     # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.
     begin = time.monotonic_ns() + _HEAD_START_NS
@@ -58,11 +56,6 @@ async def run(spec: Spec) -> None:
         chore.cancel()
     recorder.flush()
     _say(recorder.status())
-
-
-def _lighten(probers: list[Prober]) -> None:
-    for prober in probers:
-        prober.lighten()
 
 
 async def _flush(recorder: Recorder) -> None:

@@ -66,8 +66,6 @@ BRAKE_AFTER_NS = 10_000_000_000
 """An outage up to this length, such as an ordinary failover, is measured at the full rate."""
 FEW_OPEN = 10
 """So many operations of a path may always be open."""
-LIGHTEST_MS = 800
-"""The interval at the lightest load, which still puts enough operations into a window."""
 
 
 class Brake:
@@ -119,12 +117,6 @@ class Prober:
         self._issued = 0
         self._open: set[asyncio.Task[None]] = set()
         self._brake = Brake(spec)
-        self._interval_ms: float = spec.interval_ms
-
-    def lighten(self) -> None:
-        """Go on at the lightest load. A patient path stays as it is, because it waits for each answer."""
-        if not self._spec.loaded:
-            self._interval_ms = max(self._interval_ms, LIGHTEST_MS)
 
     async def run(self, first: int, stopping: asyncio.Event) -> None:
         """Issue operations from `first` (monotonic ns) until `stopping` is set, then wait for those still open."""
@@ -134,7 +126,7 @@ class Prober:
         while not stopping.is_set():
             while due <= time.monotonic_ns():
                 self._issue(due)
-                due += round(self._interval_ms * 1e6)
+                due += round(self._spec.interval_ms * 1e6)
             await asyncio.wait([stopped], timeout=max(_SHORTEST_SLEEP_S, (due - time.monotonic_ns()) / 1e9))
         preparing.cancel()
         await self._until_all_ended()

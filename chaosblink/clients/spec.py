@@ -135,7 +135,7 @@ def read_spec(path: Path) -> Spec:
 
 
 def read_services(content: dict[str, Any]) -> Services:
-    """Return the services in the JSON of a spec; earlier releases wrote none."""
+    """Return the services in the JSON of a spec."""
     return {name: Service(**service) for name, service in content.get("services", {}).items()}
 
 

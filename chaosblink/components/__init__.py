@@ -6,11 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from chaosblink.components import other_servers
-from chaosblink.components._deployment import Abilities
+from chaosblink.components._deployment import Abilities, Deployment
 from chaosblink.components.entry import Entry, Setting
-from chaosblink.components.server import Bound as Bound
-from chaosblink.components.server import Component, Deployment, Server
-from chaosblink.components.server import Redundancy as Redundancy
+from chaosblink.components.server import Server
 from chaosblink.instances import PlatformError
 from chaosblink.plugins import installed, load
 
@@ -75,7 +73,7 @@ def classes(target: object) -> Mapping[str, type[Server]]:
     return KNOWN if (own := Abilities(target).component_classes) is None else own
 
 
-def of(target: Deployment, name: str) -> Component:
+def of(target: Deployment, name: str) -> Server:
     """Return the component of that name; PlatformError for an unknown name."""
     if name not in KNOWN:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")

@@ -11,11 +11,9 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from chaosblink.components import passwords
-from chaosblink.components._deployment import Abilities
-from chaosblink.components._deployment import Deployment as Deployment
+from chaosblink.components._deployment import Abilities, Deployment
 from chaosblink.components._disk import Disk
 from chaosblink.components.advice import Advice
-from chaosblink.components.entry import CA as CA
 from chaosblink.components.entry import Entry
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
@@ -386,7 +384,3 @@ class Server:
         from chaosblink.components import asking
 
         return asking.reply_once(self.asks(self.known), instance, self.known, PATIENCE_S)
-
-
-Component = Server
-"""The name in earlier releases."""

@@ -10,7 +10,7 @@ from chaosblink.faults.effect import Effect, Needs, Victim
 
 if TYPE_CHECKING:
     from chaosblink._traits import Traits
-    from chaosblink.components.server import Deployment
+    from chaosblink.components._deployment import Deployment
     from chaosblink.faults._verbs import Left, Servers, Span
     from chaosblink.instances import Instance
     from chaosblink.platforms.hosts.server import HostedServer

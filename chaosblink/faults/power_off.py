@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 from chaosblink._traits import Traits
-from chaosblink.components.server import Deployment
+from chaosblink.components._deployment import Deployment
 from chaosblink.faults._verbs import Left, Servers, Span
 from chaosblink.faults.effect import FaultError, Needs
 from chaosblink.faults.isolate import FIRST_DROP_S, Isolate

@@ -11,7 +11,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink._traits import Card, Traits
-from chaosblink.components.server import Deployment
+from chaosblink.components._deployment import Deployment
 from chaosblink.faults._nearby_network import ANSWER_S
 from chaosblink.faults._server_fault import ServerFault
 from chaosblink.faults._verbs import Left, Servers, Span, reworded

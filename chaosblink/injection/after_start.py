@@ -32,7 +32,8 @@ from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, last_words
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
 from chaosblink.platforms.place_keys import _AFTER_START_INPUT, AFTER_START
-from chaosblink.platforms.redaction import LEFT_OUT, SHORTEST, without_secrets
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.redaction import LEFT_OUT, SHORTEST
 from chaosblink.waiting import Timeout, repeated, until
 
 WITHIN_S = 45.0

@@ -15,8 +15,6 @@ from chaosblink.injection._hosted.wrapping import wrapped
 from chaosblink.injection.at_endpoint import Failover
 from chaosblink.platforms.place_keys import FAILOVER
 
-__all__ = ["HostedFault", "HostsDriver", "Switchover"]
-
 
 class Switchover(ByCommand, HostedFault):
     """The entry's `hand_over` command. It needs no timer, because nothing needs undoing."""

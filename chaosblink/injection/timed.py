@@ -55,7 +55,7 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
 
 
 def _proven(
-    servers: components.Component, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
+    servers: components.Server, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
 ) -> str:
     """Wait out the lag, and return the evidence: each follower lacks what the leader had written halfway through."""
 

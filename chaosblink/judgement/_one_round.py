@@ -9,6 +9,7 @@ from math import inf, isfinite
 from typing import SupportsFloat
 
 from chaosblink.judgement import _harm, _out_of_sight, _unwell, early_rounds, not_timed, own_making, own_trouble
+from chaosblink.judgement._allowance import only_late
 from chaosblink.judgement._releases import SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall
@@ -94,7 +95,7 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     if refused := own_making.refusal(recorded, finding, check):
         return refused
     if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:
-        finding = replace(finding, only_late=not_timed.only_late(recorded, promise, check))
+        finding = replace(finding, only_late=only_late(recorded, promise, check))
         if wait := _fixed_wait(recorded, promise, finding, allowed):
             return finding.plus(wait)
         if not applies(SLOW_STRETCHES, recorded.settings):

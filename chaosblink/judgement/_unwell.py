@@ -9,8 +9,8 @@ from chaosblink.history import Operation
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import service
 from chaosblink.judgement.checkers.clients import Client
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, Kind, names
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, Kind
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.slowness import slow_stretches

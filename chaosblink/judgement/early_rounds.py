@@ -7,13 +7,13 @@ from math import inf
 
 from chaosblink.history import Operation
 from chaosblink.judgement import machine
+from chaosblink.judgement._allowance import Check
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
-from chaosblink.judgement.not_timed import Check
 from chaosblink.judgement.promises import Promise
 
 MOST = 3.0

@@ -14,7 +14,7 @@ import msgspec
 
 from chaosblink import text_files
 from chaosblink.judgement import _releases
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.recorded_run import RUN, read_object
 
 FILE = "inventory.json"

@@ -6,12 +6,9 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.judgement import _allowance, _late_rules
-from chaosblink.judgement._allowance import Check as Check
-from chaosblink.judgement._allowance import only_late as only_late
+from chaosblink.judgement._allowance import Check, only_late
 from chaosblink.judgement._late_rules import Rule, Timing
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
-from chaosblink.judgement._timeouts import PROMPT_MS as PROMPT_MS
-from chaosblink.judgement._timeouts import TIMEOUTS_NS as TIMEOUTS_NS
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls

@@ -97,11 +97,3 @@ class RuleResult:
 def to_json(results: Iterable[RuleResult]) -> list[dict[str, Any]]:
     """Return the results as JSON's types."""
     return [msgspec.json.decode(msgspec.json.encode(each)) for each in results]
-
-
-def from_json(stored: Any) -> list[RuleResult]:
-    """Return the results that `to_json` has made; ValueError if they are damaged."""
-    try:
-        return msgspec.convert(stored, list[RuleResult])
-    except msgspec.ValidationError as error:
-        raise ValueError(str(error)) from None

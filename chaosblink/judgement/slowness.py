@@ -6,7 +6,6 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
 from itertools import groupby
 from statistics import fmean, median
-from typing import Final
 
 from chaosblink.history import MACHINE, STOLEN, Event
 from chaosblink.judgement._releases import FULL_CORES, SLOW_STRETCHES, applies
@@ -27,8 +26,6 @@ BRIEFEST_NS = 3_000_000_000
 FEWEST_SAMPLES = 3
 MOST_TAKEN = 0.9
 """The largest share of the CPU that counts as taken, so that the slowness stays finite."""
-WATCHED: Final = "machine_watched"
-"""True in the round.json of the rounds that are judged by their slow stretches; earlier releases lack it."""
 MOST_LATE = 2
 """A slow machine excuses up to this multiple of a bound."""
 NO_IDLE = 0.05

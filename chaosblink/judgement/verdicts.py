@@ -14,12 +14,12 @@ from chaosblink import text_files
 from chaosblink.history import ARRIVALS
 from chaosblink.judgement import _harm, attempts, inventory, not_timed, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
-from chaosblink.judgement._one_round import Allowed as Allowed
-from chaosblink.judgement._one_round import Checked, check_round
+from chaosblink.judgement._one_round import Allowed, Checked, check_round
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import LOCUST_RATE
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, names
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.inventory import VERDICTS
@@ -292,12 +292,6 @@ def _hits_its_set(recorded: Round, promise: Promise) -> bool:
     """Return false if the fault was confined to another set than the one that the promise is about."""
     confined = "@" in recorded.settings.get("selector", "") and applies(STRICTER_EVIDENCE, recorded.settings)
     return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
-
-
-def still_disturbed(run: Run) -> list[int]:
-    """Return the planned rounds in which our clients could still have missed a breach. `run` has one experiment."""
-    [experiment] = run.experiments
-    return list(attempts.due(check_rounds(run, experiment, promise_file.of_run(run.folder)), strict=True))
 
 
 def _measured(findings: list[Finding]) -> dict[str, Any]:

@@ -10,7 +10,8 @@ from pathlib import Path
 
 from chaosblink import environment
 from chaosblink.maintenance import mailbox
-from chaosblink.platforms.redaction import LEFT_OUT, NAMED, SHORTEST, without_secrets
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.redaction import LEFT_OUT, NAMED, SHORTEST
 
 LONGEST = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import read_services, secret
-from chaosblink.components.server import CA, Known
+from chaosblink.components.entry import CA
+from chaosblink.components.server import Known
 from chaosblink.instances import Instance, Services
 
 

@@ -8,10 +8,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from chaosblink.platforms.kubernetes import names
-from chaosblink.redaction import LEFT_OUT, NAMED, PATTERNS, SHORTEST, SHORTEST_WRITING, redacted, ways_to_write
+from chaosblink.redaction import redacted, ways_to_write
 from chaosblink.state import state_root
-
-__all__ = ["LEFT_OUT", "NAMED", "PATTERNS", "SHORTEST", "SHORTEST_WRITING", "ways_to_write", "without_secrets"]
 
 
 def without_secrets(text: str, known: Iterable[str] = ()) -> str:

@@ -84,7 +84,7 @@ def _named(target: Target, selector: str) -> list[Instance]:
     return [each for each in every if name_of(each) in wanted]
 
 
-def _of_set(selector: str, component: components.Component, number: str | None) -> list[Instance]:
+def _of_set(selector: str, component: components.Server, number: str | None) -> list[Instance]:
     if number is None:
         return component.instances()
     if not components.KNOWN[component.name].has_sets:

@@ -13,10 +13,11 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
 from chaosblink.report._cells.answer import Answer
 from chaosblink.report._overview import view
 from chaosblink.report._overview.fault_row import Fault
-from chaosblink.report.verdict_view import FAIL, NO_FIGURE, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN
+from chaosblink.report.verdict_view import NO_FIGURE, SYMBOLS
 
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
 _HEADINGS = {

@@ -13,10 +13,11 @@ import msgspec
 
 from chaosblink import text_files
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._impact.rulings import FAIL, PASS
 from chaosblink.judgement.recorded_run import check_folder
 from chaosblink.report import signing
 from chaosblink.report.publish import mirror, rendered
-from chaosblink.report.verdict_view import FAIL, PASS, Row
+from chaosblink.report.verdict_view import Row
 from chaosblink.signoff import snapshot
 from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, Scope

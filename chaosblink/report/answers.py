@@ -6,20 +6,15 @@ from collections.abc import Sequence
 
 from chaosblink.judgement._impact.applications import own_paths
 from chaosblink.judgement._impact.data import data_of
-from chaosblink.judgement._impact.logins import LOGINS, logins_of
-from chaosblink.judgement._impact.rulings import NORMAL, STEADY, Judged
-from chaosblink.judgement._impact.writes import STALL_MS, writes_of
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.report._cells.answer import AFTER, NOT_MEASURED, NOTHING, Answer, Numbers
+from chaosblink.judgement._impact.logins import logins_of
+from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.writes import writes_of
+from chaosblink.report._cells.answer import Answer
 from chaosblink.report._cells.applications import Application, application_row
-from chaosblink.report._cells.data import KINDS_OF_WRITES, data_cell
+from chaosblink.report._cells.data import data_cell
 from chaosblink.report._cells.logins import logins_cell
-from chaosblink.report._cells.writes import NO_FAILURE, writes_cell
+from chaosblink.report._cells.writes import writes_cell
 from chaosblink.report.figures import RoundFigures
-
-__all__ = ["Answer", "Application", "Measured", "Numbers", "applications", "data", "logins", "seconds", "writes"]
-__all__ += ["AFTER", "KINDS_OF_WRITES", "LOGINS", "NORMAL", "NOTHING", "NOT_MEASURED"]
-__all__ += ["NO_FAILURE", "STALL_MS", "STEADY", "Judged"]
 
 Measured = Sequence[RoundFigures]
 

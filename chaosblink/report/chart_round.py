@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from chaosblink.history import Event, Operation
 from chaosblink.judgement._releases import SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
-from chaosblink.judgement.checkers.finding import names as listed
+from chaosblink.judgement.checkers.facts import names as listed
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.slowness import Slowness, untimed
 from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step

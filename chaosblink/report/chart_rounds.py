@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from statistics import median
 
+from chaosblink.judgement._impact.stages import STAGES, Blame
 from chaosblink.report.canvas import WIDE, Canvas, Figure, Look, Scale, chart, width_of
-from chaosblink.report.recovery import MEANINGS, STAGES, Blame
+from chaosblink.report.recovery import MEANINGS
 from chaosblink.report.staged import Hit
 
 _SEGMENTS = {stage: Look(f"seg{number}", shape="square") for number, stage in enumerate(STAGES, 1)}

@@ -16,14 +16,15 @@ from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import inventory, own_tests, promises
+from chaosblink.judgement._impact import rulings
+from chaosblink.judgement._impact.rulings import ORDER, word_of
 from chaosblink.judgement.checkers.rounds import TIMELINE
 from chaosblink.judgement.inventory import VERDICTS
 from chaosblink.judgement.recorded_run import PLAN, RUN, SHARDS, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
-from chaosblink.report import circumstances, outcome
+from chaosblink.report import circumstances
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import ORDER, word_of
 from chaosblink.signoff.snapshot import GENERATED_VALUES, NO_VERSION, started
 
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")
@@ -118,7 +119,7 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
 
 
 def _narrowed(entry: Known, shard: Shard) -> Known:
-    keys = [outcome.key(row) for row in _verdicts(shard.run.folder / VERDICTS)]
+    keys = [rulings.key(row) for row in _verdicts(shard.run.folder / VERDICTS)]
     covered = tuple(name for name in keys if any(waiver.covers(name) for waiver in entry.waivers))
     return Known(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
 

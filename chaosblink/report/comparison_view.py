@@ -6,9 +6,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from statistics import median
 
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement._impact.rulings import FAIL, PASS
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.report.conditions import moment
-from chaosblink.report.verdict_view import FAIL, NO_FIGURE, PASS, Row, amount, counted
+from chaosblink.report.verdict_view import NO_FIGURE, Row, amount, counted
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,

@@ -9,7 +9,7 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.recorded_run import WORDS, Run
 from chaosblink.judgement.verdicts import STOPPED
 

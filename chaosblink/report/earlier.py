@@ -14,6 +14,7 @@ import click
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, word_of
 from chaosblink.judgement.checkers import _readiness, checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
@@ -22,12 +23,13 @@ from chaosblink.judgement.recorded_run import ASKED_FOR, RUN, SHARDS, Run, check
 from chaosblink.judgement.verdicts import judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report._overview import stated_load
+from chaosblink.report._overview.fault_row import Fault
 from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import _commit, _recorded_rates, load, logins_through, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.outcome import decide
-from chaosblink.report.summary import Fault, Summary, summarise
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, Row, read_rows, sentence, word_of
+from chaosblink.report.summary import Summary, summarise
+from chaosblink.report.verdict_view import Row, read_rows, sentence
 from chaosblink.signoff import _gate, signature, snapshot, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare, rounds_against
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
@@ -264,12 +266,6 @@ def check_distinct(baseline: Path | None, run: Path) -> None:
     """Raise PlatformError if a run is its own baseline, which could never show a regression."""
     if baseline and baseline.samefile(run):
         raise PlatformError(f"{run} would be compared with itself: name an earlier run as the baseline")
-
-
-def check_comparable(compared: Comparison) -> None:
-    """Raise PlatformError with the reason if the runs, or some of their figures, cannot be compared."""
-    if why := comparison_view.doubt(compared, partial=True, few_rounds=True):
-        raise PlatformError(f"cannot compare: {why}")
 
 
 def _names_experiments(folder: Path) -> bool:

@@ -8,13 +8,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from chaosblink.history import LOST_WRITES, STATES, WALL_EVENTS, WallClock, kind_of, store_of
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers._maintenance import facts
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS
 from chaosblink.report._findings.turnover import FailedLogins, failed_logins
 from chaosblink.report.losses import Loss, losses
-from chaosblink.report.recovery import Course, hit_stores, victims_of
+from chaosblink.report.recovery import Course, hit_stores
 from chaosblink.report.verdict_view import class_of
 
 _STUCK_MS = 5000.0

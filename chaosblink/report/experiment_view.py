@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from typing import Any
 
 from chaosblink import plugins
+from chaosblink.judgement._impact.measured import since_first_success
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load, superseded
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.report import _tables, chart_round, chart_rounds, offered, served
-from chaosblink.report._tables import EVIDENCE as EVIDENCE
 from chaosblink.report.canvas import Figure, is_number
-from chaosblink.report.figures import ExperimentFigures, RoundFigures, since_first_success
-from chaosblink.report.recovery import victims_of
+from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.verdict_view import Row, anchor, counts
 
 View = dict[str, Any]

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import wraps
-from typing import Any, TypeVar
 
-from chaosblink.judgement._impact.measured import Measured, measured_round, readable
-from chaosblink.judgement._impact.measured import PathFigures as PathFigures
-from chaosblink.judgement._impact.measured import StoreFigures as StoreFigures
-from chaosblink.judgement._impact.measured import since_first_success as since_first_success
+from chaosblink.judgement._impact.measured import (
+    Measured,
+    measured_round,
+    readable,
+)
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline
 from chaosblink.report._overview.maintenance import Watched, watched
@@ -20,26 +19,7 @@ from chaosblink.report.recovery import Course, course
 from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import class_of, title
 
-_Figures = TypeVar("_Figures", bound=Measured)
-_RELEASED_ORDER = """
-    recorded journal missing paths stores blame logins redundant_ms errors disturbed residue machine only_restarted hits
-    kinds_of_writes only_confirmed served overlaps course evidence people maintenance sent libraries
-"""
 
-
-def _in_released_order(cls: type[_Figures]) -> type[_Figures]:
-    """Let a class take its arguments in the released order, although those of its base class come first."""
-    by_name = cls.__init__
-
-    @wraps(by_name)
-    def by_position(self: _Figures, *values: Any, **named: Any) -> None:
-        by_name(self, **dict(zip(_RELEASED_ORDER.split()[: len(values)], values, strict=True)), **named)
-
-    cls.__init__ = by_position  # type: ignore[method-assign, assignment]
-    return cls
-
-
-@_in_released_order
 @dataclass(frozen=True)
 class RoundFigures(Measured):
     """A round's figures, and what the page tells about their causes."""

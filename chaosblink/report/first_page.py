@@ -7,11 +7,12 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.report._findings.broken import _first_reasons
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, ORDER, PASS
+from chaosblink.report._findings.broken import Broken, _first_reasons, reasons
 from chaosblink.report._overview import view as shared
-from chaosblink.report._overview.fault_row import _lost_data
-from chaosblink.report.summary import Broken, Fault, Summary, reasons
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
+from chaosblink.report._overview.fault_row import Fault, _lost_data
+from chaosblink.report.summary import Summary
+from chaosblink.report.verdict_view import Row
 from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver
 from chaosblink.signoff.snapshot import Snapshot

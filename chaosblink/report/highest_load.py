@@ -13,16 +13,17 @@ import msgspec
 from chaosblink import text_files
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, PASS, UNKNOWN, key
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round, superseded
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.report import summary
+from chaosblink.report._judged_run import with_promises
 from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.outcome import decide, key
+from chaosblink.report.outcome import decide
 from chaosblink.report.publish import write_page
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS, UNKNOWN, WORDS, read_rows
+from chaosblink.report.verdict_view import WORDS, read_rows
 from chaosblink.signoff.comparison import COLLAPSED
 
 FILE = "highest-load.json"
@@ -128,7 +129,7 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
     counting = [row for row in outcome.rows if key(row) not in outcome.let_pass]
     ranked = (row for word in (FAIL, UNKNOWN, NOT_TIMED, PASS) for row in counting if row["verdict"] == word)
     worst = next(ranked, {"verdict": UNKNOWN, "sentence": "No promise was judged", "why": "see the run's report"})
-    judged = [pair for pairs in summary.with_promises(run, rows).values() for pair in pairs]
+    judged = [pair for pairs in with_promises(run, rows).values() for pair in pairs]
     bounds = [
         row["bound"] / 1000
         for row, promise in judged

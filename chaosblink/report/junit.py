@@ -13,13 +13,13 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
-from chaosblink.judgement._impact.rulings import facts_of
+from chaosblink.judgement._impact.rulings import NOT_RUN, NOT_TIMED, PASS, facts_of, key, word_of
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.recorded_run import _facts, read_object
 from chaosblink.report.conditions import _tested
-from chaosblink.report.outcome import Outcome, decide, key
-from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, PASS, amount, sentence, word_of
+from chaosblink.report.outcome import Outcome, decide
+from chaosblink.report.verdict_view import amount, sentence
 
 FILE = "junit.xml"
 CONFORMANCE = "conformance"

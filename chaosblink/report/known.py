@@ -14,7 +14,8 @@ import msgspec
 from chaosblink import scalars, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement._ceilings import Excess, compare, harm_of, is_time, worst_figure
-from chaosblink.report.verdict_view import FAIL, Row, amount
+from chaosblink.judgement._impact.rulings import FAIL
+from chaosblink.report.verdict_view import Row, amount
 from chaosblink.signoff.signature import Waiver, is_text
 
 _LONGEST_REASON = 300

@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
-from chaosblink.judgement._impact.rulings import AMISS, Judged, facts_of
+from chaosblink.judgement._impact.rulings import AMISS, FAIL, ORDER, Judged, facts_of, word_of
 from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.verdict_view import FAIL, ORDER, Row, class_of, word_of
+from chaosblink.report.verdict_view import Row, class_of
 
 
 def evidence_of(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> str:
@@ -41,14 +41,6 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
                     kinds, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
             said = [*_said(row), *one.evidence.obstacles]
             found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure, said)]
-    return list(dict.fromkeys(found))
-
-
-def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
-    """Return what each experiment's product says about its failures. Only `advice_for` checks that against a round."""
-    found: list[str] = []
-    for row in (row for row in verdicts if row["verdict"] == FAIL):
-        found += _of_product(settings, row["experiment"].partition("-")[0], _failure(row), _said(row))
     return list(dict.fromkeys(found))
 
 

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from math import inf
 
 from chaosblink.history import OWN_PATH, Operation, WallClock, store_of
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers._maintenance import facts
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.leaders import Peers, peers
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.recovery import hit_stores, victims_of
+from chaosblink.report.recovery import hit_stores
 from chaosblink.report.verdict_view import counted
 
 _NEAR_NS = 1_000_000_000

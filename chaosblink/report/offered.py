@@ -7,8 +7,7 @@ from collections.abc import Iterable
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OWN_PATH
-from chaosblink.judgement._impact.served import DELAYED as DELAYED
-from chaosblink.judgement._impact.served import people as people
+from chaosblink.judgement._impact.served import DELAYED
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import Figure, Look, chart

@@ -12,10 +12,9 @@ from pathlib import Path
 
 from chaosblink.judgement import _outcome_rules
 from chaosblink.judgement._ceilings import harm_of, is_duration
-from chaosblink.judgement._impact.rulings import AMISS
-from chaosblink.judgement._impact.rulings import key as key
+from chaosblink.judgement._impact.rulings import AMISS, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, key, word_of
 from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.report._deciding import outcome_facts, suggestions
@@ -24,19 +23,7 @@ from chaosblink.report._deciding.outcome_facts import Facts
 from chaosblink.report._deciding.suggestions import Suggestion
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known, _counts_clients
-from chaosblink.report.verdict_view import (
-    FAIL,
-    NOT_RUN,
-    NOT_TIMED,
-    PASS,
-    UNKNOWN,
-    WORDS,
-    Row,
-    _is_conformance,
-    counted,
-    counts,
-    word_of,
-)
+from chaosblink.report.verdict_view import WORDS, Row, _is_conformance, counted, counts
 from chaosblink.signoff.signature import Waiver
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = _outcome_rules.BROKEN, _outcome_rules.NOT_POSSIBLE, _outcome_rules.INTERRUPTED
@@ -91,11 +78,6 @@ def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) ->
     """Return the failures in the `repeated` experiments that the second run of `--confirm` has seen to be kept."""
     kept = {key(row) for row in second.rows if word_of(row) == PASS} | {f"{name}/{EVERY_ROUND}" for name in repeated}
     return [name for name in first.failing if not second.code and name in kept and name.split("/")[0] in repeated]
-
-
-def headline(rows: list[Row], too_slow: bool = False) -> str:
-    """Return one word for these rows."""
-    return _outcome_rules.headline({*map(word_of, rows)}, too_slow)
 
 
 def tally(verdicts: list[Row], left_out: Collection[str] = ()) -> str:

@@ -21,6 +21,7 @@ from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report import comparison_view, conditions, first_page, served
+from chaosblink.report._findings.broken import alike, reasons
 from chaosblink.report._judged_run import JudgedRun, judged_run
 from chaosblink.report.earlier import Earlier, _take, comparison_of
 from chaosblink.report.experiment_view import experiment_view
@@ -28,7 +29,7 @@ from chaosblink.report.figures import measure_run, measured_in_passing
 from chaosblink.report.junit import junit
 from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.strip import strip
-from chaosblink.report.summary import FILE, _summary, alike, headline, read, reasons, write
+from chaosblink.report.summary import FILE, _summary, headline, read, write
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, Row, amount, anchor, folds, read_rows, unbroken
 from chaosblink.signoff import snapshot, trend
@@ -83,11 +84,6 @@ def mirror(run: Path, parent: Path) -> Path:
         elif entry.name not in (STATEMENT, SIGNATURE):
             shutil.copyfile(entry, place / entry.name)
     return place
-
-
-def kept(run: Path) -> bool:
-    """Return whether a run's exit code is 0."""
-    return decide(run).code == 0
 
 
 def print_table(run: Path) -> None:

@@ -12,14 +12,15 @@ from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, kind_of, store_of
 from chaosblink.instances import ENDPOINT
 from chaosblink.judgement._fault_traits import traits_of
-from chaosblink.judgement._impact.stages import NO_LEADER as NO_LEADER
-from chaosblink.judgement._impact.stages import STAGES as STAGES
-from chaosblink.judgement._impact.stages import Blame as Blame
-from chaosblink.judgement._impact.stages import Stage as Stage
-from chaosblink.judgement._impact.stages import _instance, _leads, _ms
-from chaosblink.judgement._impact.stages import blame as blame
-from chaosblink.judgement._impact.stages import has_leader as has_leader
-from chaosblink.judgement._impact.stages import victims_of as victims_of
+from chaosblink.judgement._impact.stages import (
+    Blame,
+    Stage,
+    _instance,
+    _leads,
+    _ms,
+    blame,
+    victims_of,
+)
 from chaosblink.judgement.checkers.clients import unused
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of

@@ -8,10 +8,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST, OWN_LOAD
-from chaosblink.judgement._impact.served import FAILING as FAILING
-from chaosblink.judgement._impact.served import SLOW as SLOW
-from chaosblink.judgement._impact.served import Served as Served
-from chaosblink.judgement._impact.served import served as served
+from chaosblink.judgement._impact.served import Served
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.service import Phase
 from chaosblink.report.verdict_view import amount

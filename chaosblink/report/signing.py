@@ -13,27 +13,16 @@ from textwrap import shorten
 
 from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, word_of
+from chaosblink.judgement._impact.rulings import key as _key
 from chaosblink.judgement._releases import rate_in
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.recorded_run import CHART, IMAGES, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.conditions import _tested, pairs
 from chaosblink.report.outcome import JUDGED, Outcome, decide
-from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
-from chaosblink.report.verdict_view import (
-    FAIL,
-    NOT_RUN,
-    NOT_TIMED,
-    PASS,
-    UNKNOWN,
-    Row,
-    _does_not_apply,
-    _follows_promises,
-    _is_conformance,
-    read_rows,
-    word_of,
-)
+from chaosblink.report.verdict_view import Row, _does_not_apply, _follows_promises, _is_conformance, read_rows
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 
 from chaosblink.judgement._impact.rulings import Judged
 from chaosblink.judgement._impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, by_victims
-from chaosblink.judgement._impact.single_points import CHECKER as CHECKER
 from chaosblink.report.figures import ExperimentFigures
 from chaosblink.report.verdict_view import title
 

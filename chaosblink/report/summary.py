@@ -14,34 +14,18 @@ import msgspec
 
 from chaosblink import text_files, version
 from chaosblink.judgement import _releases
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, word_of
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import conditions
-from chaosblink.report._findings.broken import Broken as Broken
-from chaosblink.report._findings.broken import _broken, _is_skipped_test
-from chaosblink.report._findings.broken import alike as alike
-from chaosblink.report._findings.broken import reasons as reasons
+from chaosblink.report._findings.broken import Broken, _broken, _is_skipped_test, reasons
 from chaosblink.report._judged_run import JudgedRun, judged_run
-from chaosblink.report._judged_run import with_promises as with_promises
 from chaosblink.report._overview import scope, stated_load
-from chaosblink.report._overview.fault_row import Fault as Fault
-from chaosblink.report._overview.fault_row import _lost_data
+from chaosblink.report._overview.fault_row import Fault, _lost_data
 from chaosblink.report._overview.scope import Scope
 from chaosblink.report.figures import ExperimentFigures
 from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.single_points import SinglePoints, single_points
-from chaosblink.report.verdict_view import (
-    FAIL,
-    NOT_RUN,
-    NOT_TIMED,
-    ORDER,
-    PASS,
-    Row,
-    _does_not_apply,
-    counted,
-    sentence,
-    title,
-    word_of,
-)
+from chaosblink.report.verdict_view import Row, _does_not_apply, counted, sentence, title
 from chaosblink.subject import shortened
 
 FILE = "summary.json"

@@ -16,19 +16,20 @@ from rich.table import Column
 from rich.text import Text
 
 from chaosblink.environment import MAILBOX
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report import _console
 from chaosblink.report._cells.answer import Answer
 from chaosblink.report._console import RunBar
-from chaosblink.report._findings.broken import _urgency, reasons
+from chaosblink.report._findings.broken import Broken, _urgency, alike, reasons
 from chaosblink.report._findings.diagnosis import Diagnosis
 from chaosblink.report._overview import view
-from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
+from chaosblink.report._overview.fault_row import Fault
+from chaosblink.report.summary import Summary, all_reasons, headline
+from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, title
 from chaosblink.terminal import is_verbose
 
-HEADINGS = ("when this happens", "time without writes", "logins", "data lost")
 _PUZZLING_MS = 5000
 """An unexplained stage of this length is printed even if every promise was kept."""
 LONGEST = 400
@@ -37,13 +38,10 @@ _PUNCTUATION = re.compile(r"(?!(?<=\d)\.\d|[ ,;'()%/-])[!-/:-@\[-`{-~]")
 WIDTH = 80
 UNCUT = 10_000
 """Columns of a pipe, so that no line is wrapped."""
-AGAIN, LEFT = view.AGAIN, view.LEFT
 _WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = _console.COLOURS
-PASSING = re.compile(r"^\s|: (round|server) \d+ (of \d+|again)$")
-"""Unused, but earlier releases offered it."""
 
 
 class Terminal:

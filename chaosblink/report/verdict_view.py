@@ -14,14 +14,17 @@ from chaosblink import yaml_files
 from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import _releases, kinds
-from chaosblink.judgement._impact.rulings import AMISS, facts_of
-from chaosblink.judgement._impact.rulings import FAIL as FAIL
-from chaosblink.judgement._impact.rulings import NOT_RUN as NOT_RUN
-from chaosblink.judgement._impact.rulings import NOT_TIMED as NOT_TIMED
-from chaosblink.judgement._impact.rulings import ORDER as ORDER
-from chaosblink.judgement._impact.rulings import PASS as PASS
-from chaosblink.judgement._impact.rulings import UNKNOWN as UNKNOWN
-from chaosblink.judgement._impact.rulings import word_of as word_of
+from chaosblink.judgement._impact.rulings import (
+    AMISS,
+    FAIL,
+    NOT_RUN,
+    NOT_TIMED,
+    ORDER,
+    PASS,
+    UNKNOWN,
+    facts_of,
+    word_of,
+)
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts

@@ -16,7 +16,7 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import read_events
 from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers._readiness import Readiness, Reading
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import READINESS, TIMELINE
 from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.judgement.rule_results import FAIL, UNKNOWN, RuleResult

@@ -8,13 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.judgement import own_tests
+from chaosblink.judgement._impact import rulings
+from chaosblink.judgement._impact.rulings import NOT_RUN, NOT_TIMED
 from chaosblink.judgement.checkers.finding import Judgement
 from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report import outcome
 from chaosblink.report._result import joining
 from chaosblink.report.publish import print_table, publish
-from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, sentence
+from chaosblink.report.verdict_view import sentence
 
 _LONGEST = 600
 """Characters of a test's message in the report."""
@@ -30,9 +32,9 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
         print(f"report: {page}")
     ended = outcome.decide(folder)
     failures = {
-        outcome.key(row).lstrip("/"): f"{sentence(row)}: {row['verdict']}: {row['why']}\nreport: {page}"
+        rulings.key(row).lstrip("/"): f"{sentence(row)}: {row['verdict']}: {row['why']}\nreport: {page}"
         for row in ended.rows
-        if outcome.key(row) in ended.failing
+        if rulings.key(row) in ended.failing
         if row.get("component") != own_tests.TESTS or not any(test["failed"] for test in tests)
     }
     return {"exit_code": ended.code, "text": text.getvalue().strip(), "failures": failures}

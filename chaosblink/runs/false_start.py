@@ -25,13 +25,13 @@ class FalseStart(PlatformError):
     `slowness` is 0 unless that machine was slow too.
     """
 
-    def __init__(self, why: str, slowness: float = 0.0, starved_s: float = 0.0) -> None:
+    def __init__(self, why: str, slowness: float = 0.0) -> None:
         super().__init__(why)
-        self.slowness, self.starved_s = slowness, starved_s
+        self.slowness = slowness
 
 
 @contextmanager
-def noticed(go: Path, gauge: object = None) -> Iterator[None]:  # noqa: ARG001 - release 0.3.0 took a gauge
+def noticed(go: Path) -> Iterator[None]:
     """Turn an error before the fault into FalseStart if the machine was saturated; `go` releases the fault."""
     began, before = time.monotonic_ns(), waited_us()
     try:

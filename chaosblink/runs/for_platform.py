@@ -16,7 +16,8 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import OWN_LOAD, OWN_PATH, READ_BACK, own_path
 from chaosblink.judgement import kinds, promises
 from chaosblink.judgement.checkers import checker, of_kind
-from chaosblink.judgement.checkers.finding import Kind, names
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
 from chaosblink.runs import experiment, experiment_parts, storm_plan

@@ -14,7 +14,7 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.clients import locust
 from chaosblink.companions.companion import Companion
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs.streams import LOCUSTFILE

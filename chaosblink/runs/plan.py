@@ -20,8 +20,6 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run_folder import SECRET
 
-SETS = _seeds.SETS
-"""The number of sets through which the rounds rotate if an experiment names no set."""
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""
 

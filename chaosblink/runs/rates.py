@@ -71,8 +71,6 @@ class Rates:
     spare_cores: float | None = None
     given: dict[str, float] = field(default_factory=dict)
     """The rates that the platform's settings state, by their keys."""
-    changes: tuple[str, ...] = ()
-    """How a run of release 0.3.0 changed its rates, a sentence each."""
     load: float = 0.0
     """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
     capacity: float | None = None
@@ -138,12 +136,6 @@ class Rates:
         rate = self.paths.get(path.path) or self.paths.get(for_all_sets(path.path))
         return rate.interval_ms / rate.usual_ms if rate else pace
 
-    def at(self, pace: int) -> Rates:
-        """Return the rates for another pace. Those that the user has set stay as they are."""
-        paced = _rates(self.paths, pace, self.spare_cores, self.given)
-        paced = replace(paced, changes=self.changes, people=self.people, lowered_because=self.lowered_because)
-        return paced.under(self.load, self.capacity) if self.load else paced
-
     @property
     def summary(self) -> str:
         """The rates and the reasons for them, for the terminal and the report."""
@@ -160,7 +152,6 @@ class Rates:
             yield f"The capacity is {self.capacity:.0f} requests a second"
         if self.given:
             yield f"The settings fix these rates: {', '.join(self.given)}"
-        yield from self.changes
         yield from ["The rates are those of the baseline"] if self.from_baseline else self._why_lower()
         if (login := self.paths.get(LOGIN)) and login.interval_ms > login.usual_ms * HALF:
             yield f"An outage of logins under {round(login.interval_ms / 1000, 1):g} s can be missed"
@@ -168,7 +159,7 @@ class Rates:
     def _why_lower(self) -> Iterator[str]:
         if self.lowered_because and not self.load:
             yield f"The load is below the usual {USUAL_LOAD:g} requests a second, because {self.lowered_because}"
-        if self.pace != FULL and "pace" not in self.given and not self.changes:
+        if self.pace != FULL and "pace" not in self.given:
             why = "the servers' spare CPU is unknown" if self.spare_cores is None else NO_CPU
             yield f"We probe less often, because {why}"
         login = self.paths.get(LOGIN)

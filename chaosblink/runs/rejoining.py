@@ -41,7 +41,7 @@ def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable
 class _Rejoin:
     """Asks the servers from the end of a fault until they are redundant."""
 
-    def __init__(self, servers: components.Component, timeline: Tail, mark: Callable[..., None]) -> None:
+    def __init__(self, servers: components.Server, timeline: Tail, mark: Callable[..., None]) -> None:
         self._servers, self._timeline, self._mark = servers, timeline, mark
         self.is_due = False
 

@@ -40,7 +40,8 @@ from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.finding import Kind, names
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
 from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts, Trouble
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE

@@ -11,8 +11,7 @@ from pathlib import Path
 
 from chaosblink import text_files
 from chaosblink.components.conformance import RULES_OFF, apply_rules
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
 from chaosblink.platforms import Target

@@ -27,7 +27,7 @@ from chaosblink.components import KNOWN, store_for
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, ARRIVALS, UNANSWERED, Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.clients import STOCK_PAUSE_MS
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine

@@ -25,8 +25,6 @@ from chaosblink.waiting import Timeout, repeated, until
 Progress = Callable[[str], None]
 QUIET_S, AGAIN_S = 15.0, 60.0
 """Seconds before the run first reports a wait, and between further reports."""
-PROBE_BEGINS, PROBE_ENDS = "probe begins: ", "probe ends: "
-"""Unused, but earlier releases offered them."""
 
 
 @contextmanager

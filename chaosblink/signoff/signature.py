@@ -131,11 +131,6 @@ def differences(run: Path, statement: Statement) -> list[tuple[str, str]]:
     return files.differences(run, statement.files, statement.files_with_lf)
 
 
-def changes(run: Path, statement: Statement) -> list[tuple[str, str]]:
-    """List each path that was changed, added or removed."""
-    return [(what, name) for what, name in differences(run, statement) if what not in files.HARMLESS]
-
-
 def beyond_baseline(statement: Statement, found: list[tuple[str, str]]) -> set[tuple[str, str]]:
     """Return the differences that reduce a run to the three files of a baseline; none if more of the run is left."""
     signed = {name for name, kind in statement.files.items() if kind != FOLDER and not files.is_litter(name, kind)}

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from blinkchamber.checkers.events import events_delivered, events_in_order, events_once
 from blinkchamber.conformance.soak import Soaked, soak
-from chaosblink.judgement.checkers import events_delivered, events_in_order, events_once
 from chaosblink.platforms import open_target
 
 

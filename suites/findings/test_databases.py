@@ -16,11 +16,10 @@ from redis.exceptions import AuthenticationError, ResponseError
 
 from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
-from blinkchamber.components.postgresql import Postgresql
+from blinkchamber.components.postgresql import Postgresql, pg_bin
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import deployed, does_not_apply
 from blinkchamber.conformance.scratch import Process, address
-from blinkchamber.local.layout import pg_bin
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once

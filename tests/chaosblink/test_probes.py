@@ -12,7 +12,7 @@ from chaoslib.exceptions import ActivityFailed
 
 from blinkchamber import probes as own_probes
 from chaosblink import probes
-from chaosblink.components import Redundancy
+from chaosblink.components.server import Redundancy
 
 
 @pytest.mark.parametrize(("takes", "apart"), [(0.0, 0.25), (0.25, 1.5), (1.0, 3.0)])

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber import cli as own_cli
-from chaosblink import cli, plugins
+from chaosblink import REINSTALL, cli, plugins
 from chaosblink.cli import help_page
 
 OF_ITS_OWN = "deploy"
@@ -77,4 +77,4 @@ def test_an_installation_without_entry_points_is_told_to_reinstall(monkeypatch: 
     monkeypatch.setattr(plugins, "_entry_points", plugins._entry_points.__wrapped__)
     monkeypatch.setattr(plugins, "_by_name", plugins._by_name.__wrapped__)
     result = CliRunner().invoke(help_page.ByTask("x", tasks=cli.TASKS), words)
-    assert (result.exit_code, result.output) == (2, f"chaosblink: {help_page.REINSTALL}\n")
+    assert (result.exit_code, result.output) == (2, f"chaosblink: {REINSTALL}\n")

@@ -19,7 +19,7 @@ import pytest
 
 from blinkchamber.components import ALL
 from blinkchamber.local.certificates import Authority
-from chaosblink.components.server import CA
+from chaosblink.components.entry import CA
 from tests.clients.every_client import PORT, clients
 
 MINE = "callers-own"

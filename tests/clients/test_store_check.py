@@ -19,7 +19,7 @@ class Lists(store.Store):
         super().__init__(None, "list")
         self.server_name, self.held, self.written = service_leads_to, {"list-0": [], "other": []}, 0
 
-    def writer(self, _path, _sweeper=None):
+    def writer(self, _path):
         return self
 
     async def open(self):

@@ -6,11 +6,12 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import OWN_LOAD, Arrival
+from chaosblink.judgement import attempts
 from chaosblink.judgement._impact import measured
 from chaosblink.judgement.checkers._sent_load import shortfall
-from chaosblink.judgement.promises import Promise, store
+from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.verdicts import judge_experiment, still_disturbed
+from chaosblink.judgement.verdicts import check_rounds, judge_experiment
 from chaosblink.report._overview import stated_load
 from tests.support.synthetic_history import T0, a_round, around
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -47,9 +48,9 @@ def test_an_outage_may_hold_back_requests_but_people_must_keep_arriving(ok, took
 
 def test_a_round_with_too_little_load_is_repeated_and_its_failures_still_count(tmp_path):
     rounds = [loaded(5), loaded(number=2, repeats=1)]
-    store(tmp_path, [LOGINS])
     for tries, due in (1, [1]), (2, []):
-        assert still_disturbed(Run(tmp_path, experiments=[RunExperiment("made-up", rounds[:tries])])) == due
+        checked = check_rounds(Run(tmp_path), RunExperiment("made-up", rounds[:tries]), [LOGINS])
+        assert list(attempts.due(checked, strict=True)) == due
     assert judged(rounds, LOGINS, COUNTS) == ["pass", "pass"]
     rounds[0] = loaded(5)
     rounds[0].load[200]["ok"] = False

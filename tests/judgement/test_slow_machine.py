@@ -15,7 +15,7 @@ from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.early_rounds import allowance
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment, still_disturbed
+from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment
 from chaosblink.platforms import PlatformError
 from chaosblink.runs.options import Options
 from tests.support.synthetic_history import T0, a_round, around, role
@@ -301,14 +301,12 @@ def test_a_good_time_of_late_clients_counts_only_through_another_try() -> None:
     assert judged(back_after(3), back_after(5.8, [stall(400)], number=2, repeats=1)).verdict == "pass"
 
 
-def test_a_round_is_repeated_until_its_clients_could_miss_no_breach(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(promises, "of_run", lambda _: PROMISES)
+def test_a_round_is_repeated_until_its_clients_could_miss_no_breach() -> None:
     machines = [signals(work=2), signals(others=0.6), [stall(251)], [stall(400)]]
     rounds = [back_after(5.9, events, number) for number, events in enumerate(machines, 1)]
-    recorded = Run(Path(), experiments=[RunExperiment(EXPERIMENT, rounds)])
-    assert still_disturbed(recorded) == [3, 4]
+    assert list(due(*rounds, strict=True)) == [3, 4]
     rounds += [back_after(5.9, number=5, repeats=3), back_after(5.9, [stall(400)], number=6, repeats=4)]
-    assert still_disturbed(recorded) == [4]
+    assert list(due(*rounds, strict=True)) == [4]
 
 
 def test_a_run_can_count_every_late_time_or_none() -> None:

@@ -8,6 +8,7 @@ import pytest
 
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import waits
+from chaosblink.products.postgresql._failover.repmgr_conf import parsed
 from tests.support.servers.provider import serving
 
 REPMGR = "node_id=1\nfailover='automatic'\n#reconnect_attempts=1\nreconnect_interval = '5'\n"
@@ -20,7 +21,9 @@ def ranges(found):
 
 def test_settings_that_are_left_out_have_the_products_defaults():
     assert ranges(waits.of_patroni("{}")) == [(9000, 30_000, "ttl")]
-    assert ranges(waits.of_repmgr(REPMGR)) == [(25_000, 27_000, "reconnect_attempts", "reconnect_interval")]
+    assert ranges(waits.of_repmgr(dict(parsed(REPMGR)))) == [
+        (25_000, 27_000, "reconnect_attempts", "reconnect_interval")
+    ]
     assert ranges(waits.of_pgpool(PGPOOL)) == [(1500, 30_000, "health_check_period")]
 
 
@@ -29,8 +32,8 @@ def test_settings_that_are_left_out_have_the_products_defaults():
     [
         waits.of_patroni(""),
         waits.of_patroni("[]"),
-        waits.of_repmgr(""),
-        waits.of_repmgr(REPMGR.replace("automatic", "manual")),
+        waits.of_repmgr({}),
+        waits.of_repmgr(dict(parsed(REPMGR.replace("automatic", "manual")))),
         waits.of_pgpool(PGPOOL | {"health_check_period": "0"}),
         waits.of_pgpool(PGPOOL | {"health_check_period1": "5s"}),
         waits.of_pgpool(PGPOOL | {"failover_on_backend_error": "on"}),

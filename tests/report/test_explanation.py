@@ -7,9 +7,9 @@ import pytest
 
 from chaosblink.components.waits import LEADER, PROXY, Wait
 from chaosblink.history import Event, Operation
+from chaosblink.judgement._impact.downtime import downtimes
 from chaosblink.products.postgresql.waits import of_patroni
 from chaosblink.report import render, summary
-from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import snapshot_of
 from chaosblink.report.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.figures import figures

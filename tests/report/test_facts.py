@@ -21,9 +21,9 @@ from chaosblink.report import answers, summary
 from chaosblink.report._overview import view
 from chaosblink.report.earlier import take
 from chaosblink.report.figures import figures, measure_run
-from chaosblink.report.likely_settings import sentences
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.terminal import markdown
+from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS
 from tests.support.recordings.red_run import FAULT, printed
 from tests.support.recordings.served import after_a_kill
@@ -85,7 +85,7 @@ def test_a_cause_comes_from_the_servers_answer_and_not_from_our_sentence(said, b
     facts = [Fact(What.FAILED_TO_THE_END, errors=[Errors(3, "503", said)]).stored()]
     why = "other words" if blames_seal else "our own sentence says sealed"
     row = {"promise": "p", "experiment": "vault-kill", "verdict": "fail", "why": why, "measured": {}, "facts": facts}
-    assert bool(sentences({"vault": {"seal": "shamir"}}, [row])) == blames_seal
+    assert bool(advice_on({"vault": {"seal": "shamir"}}, row)) == blames_seal
 
 
 def test_a_promise_names_the_key_of_its_own_bound():

@@ -11,13 +11,14 @@ import pytest
 from rich.console import Console
 
 from chaosblink.history import Event, Operation
+from chaosblink.judgement._impact.downtime import TIMED, downtimes
+from chaosblink.judgement._impact.rulings import covers_a_writer
 from chaosblink.judgement.checkers.logins import Logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import load
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.report import conditions, first_page, summary
 from chaosblink.report.answers import logins, writes
-from chaosblink.report.downtime import TIMED, about_writes, downtimes
 from chaosblink.report.explanation import explained
 from chaosblink.report.figures import figures
 from chaosblink.report.outcome import tally
@@ -276,5 +277,6 @@ def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
 @pytest.mark.parametrize("word", ["fail", "unknown", "not timed"])
 def test_no_cell_is_better_than_a_promise_that_it_rests_on(word):
     rounds = [round_without_writes((0, 0.5))]
-    for promise in (each for each in PROMISES.values() if each.checker in TIMED and about_writes(each)):
+    timed = [each for each in PROMISES.values() if each.checker in TIMED]
+    for promise in (each for each in timed if covers_a_writer(each.arguments.get("paths", ()))):
         assert writes([judged(promise.id, word, 500)], rounds).verdict == word, promise.id

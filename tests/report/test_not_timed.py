@@ -19,7 +19,8 @@ from chaosblink.judgement.recorded_run import read_run
 from chaosblink.report import conditions, junit, verdict_view
 from chaosblink.report.comparison_view import lines
 from chaosblink.report.earlier import snapshot_of
-from chaosblink.report.publish import kept, print_table, publish
+from chaosblink.report.outcome import decide
+from chaosblink.report.publish import print_table, publish
 from chaosblink.report.signing import _check_waivers
 from chaosblink.report.summary import _timed_again, read
 from chaosblink.signoff import trend
@@ -68,12 +69,12 @@ def test_ci_sees_it_as_skipped(late: Path) -> None:
 
 
 def test_it_fails_only_a_strict_run(late: Path, tmp_path: Path) -> None:
-    assert kept(late)
+    assert decide(late).code == 0
     strict = Path(shutil.copytree(late, tmp_path / "strict"))
     facts = json.loads((strict / "run.json").read_text())
     facts["options"]["strict"] = True
     (strict / "run.json").write_text(json.dumps(facts))
-    assert not kept(strict)
+    assert decide(strict).code != 0
     publish(strict)
     assert read(strict).verdict == "INCONCLUSIVE"
     assert {failure.get("type") for failure in ElementTree.parse(strict / "junit.xml").iter("failure")} == {"not timed"}

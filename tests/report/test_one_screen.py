@@ -9,6 +9,7 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.judgement import own_tests
 from chaosblink.report import summary
+from chaosblink.report._findings.broken import Broken
 from chaosblink.report._overview import stated_load
 from chaosblink.report.answers import logins
 from chaosblink.report.publish import mirror, publish, render
@@ -60,8 +61,8 @@ def test_verbose_adds_the_details_for_one_command(run):
 
 def test_lost_data_comes_first_and_is_never_left_out(run, shown):
     [fault] = summary.read(run).faults
-    late = [summary.Broken("a", "b", "It is quick", "fail", f"{n} s", "") for n in range(6)]
-    lost = [summary.Broken("c", "d", "Writes survive", "fail", f"{n} gone", "", lost_data=True) for n in range(6)]
+    late = [Broken("a", "b", "It is quick", "fail", f"{n} s", "") for n in range(6)]
+    lost = [Broken("c", "d", "Writes survive", "fail", f"{n} gone", "", lost_data=True) for n in range(6)]
     for text in shown([replace(fault, verdict="fail", broken=each) for each in (late, late + lost)]):
         assert text.partition("It is quick")[0].count("Writes survive") == 6
 

@@ -8,12 +8,12 @@ import pytest
 from chaosblink.judgement._impact.rulings import ruling
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
 from chaosblink.report import answers
+from chaosblink.report._cells.answer import Answer
 from chaosblink.report._cells.data import with_loss
 from chaosblink.report._console import RunBar
+from chaosblink.report._findings.broken import Broken
 from chaosblink.report._findings.diagnosis import diagnose
-from chaosblink.report.answers import Answer
 from chaosblink.report.figures import figures
-from chaosblink.report.summary import Broken
 from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.support.recordings.red_run import LOGINS, printed
 from tests.support.recordings.served import a_round, after_a_kill

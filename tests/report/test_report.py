@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
+from chaosblink.judgement._impact.rulings import word_of
+from chaosblink.judgement._outcome_rules import headline
 from chaosblink.report import junit, render
-from chaosblink.report.outcome import headline
 from chaosblink.report.publish import publish, writable
 from chaosblink.report.verdict_view import NO_FIGURE, amount, scale
 from tests.support.rendered_page import read
@@ -256,7 +257,7 @@ def test_junit_without_a_verdict_fails(tmp_path: Path) -> None:
     ],
 )
 def test_the_overall_verdict(words: list[str], expected: str) -> None:
-    assert headline([{"verdict": word} for word in words]) == expected
+    assert headline({word_of({"verdict": word}) for word in words}, too_slow=False) == expected
 
 
 def test_a_missing_figure_is_a_dash_and_never_zero() -> None:

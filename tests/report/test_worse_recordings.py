@@ -11,7 +11,6 @@ import pytest
 from chaosblink.history import MACHINE, Event
 from chaosblink.judgement import promises, reruns
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.judgement.slowness import WATCHED
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report import circumstances
 from chaosblink.report.earlier import Earlier, snapshot_of
@@ -44,7 +43,7 @@ def recorded(folder, machine, seed, outage_ms, lost):
     sample = {"work_us": slowness * REFERENCE_US, "waited_us": 0, "idle": idle}
     moments = range(one.operations[0].start, one.operations[-1].end, SECOND // 2)
     one.events += [Event(at, MACHINE, sample) for at in moments]
-    one.round[WATCHED] = True
+    one.round["machine_watched"] = True
     synthetic_run.write(folder, one)
     synthetic_run._write_run(folder, seed, 1)
     synthetic_run._write_plan(folder, [one.scenario], seed, 1)

@@ -3,7 +3,7 @@
 from pathlib import Path
 from types import SimpleNamespace
 
-from chaosblink.components import Redundancy
+from chaosblink.components.server import Redundancy
 from chaosblink.history import Event, write_lines
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import Parts

@@ -12,7 +12,6 @@ from chaosblink.judgement import own_tests
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.report._result.joining import platform_id
 from chaosblink.report.outcome import decide
-from chaosblink.report.publish import kept
 from chaosblink.testing import command, conclusion
 from tests.support import synthetic_run
 
@@ -46,7 +45,7 @@ def test_a_failed_test_fails_the_folder_and_keeps_its_secret(tmp_path):
     conclusion.conclude(ran(tmp_path, None), [report("failed", "no answer from redis://me:s3cret@shop")], 1)
     [folder] = (tmp_path / "runs").iterdir()
     assert [each.message for each in own_tests.read(folder)] == ["no answer from redis://[left out]@shop"]
-    assert not kept(folder)
+    assert decide(folder).code != 0
     assert not (tmp_path / "shared").exists()
 
 
@@ -99,4 +98,4 @@ def test_each_kind_of_platform_gets_a_report_with_its_own_tests(tmp_path):
     file = shared / "command-1" / command._RESULT
     file.write_text(json.dumps(json.loads(file.read_text()) | {"platform_id": "another"}))
     assert conclusion.conclude(shared, [report("passed", chaos_folders=[str(folders[1])])], 0)[0] == 0
-    assert [(kept(each), len(own_tests.read(each))) for each in folders] == [(True, 0), (True, 1)]
+    assert [(decide(each).code, len(own_tests.read(each))) for each in folders] == [(0, 0), (0, 1)]

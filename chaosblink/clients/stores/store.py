@@ -111,7 +111,6 @@ class Store(Reader):
     def __init__(self, spec: Spec, store: str) -> None:
         """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
         self.spec, self.name = spec, store
-        self._spec, self._store = spec, store  # the names in earlier releases
 
     @classmethod
     def lacks(cls) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, NamedTuple
 
-from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation
+from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation, store_of
 from chaosblink.judgement._impact.served import LockedOut, Served, locked_out, people, served
 from chaosblink.judgement._impact.stages import Blame, blame, has_leader
 from chaosblink.judgement.checkers import _maintenance
@@ -18,7 +18,7 @@ from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
-from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
+from chaosblink.judgement.checkers.rounds import LOAD, Round
 from chaosblink.judgement.checkers.stock_writes import not_looked_for
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import read_object

@@ -9,14 +9,14 @@ from chaosblink.history import LOCUST, OWN_LOAD, Arrival
 from chaosblink.judgement._fault_traits import traits_of
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import What
+from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.people import _FATES, _down
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import Phase, _abnormal, calm_since, fault_begun, phases, still_failing
-from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO, waited_for_undo
+from chaosblink.judgement.checkers.unaided import waited_for_undo
 
 SLOW, FAILING = "stayed slow", "kept failing"
 DELAYED = "delayed"

@@ -40,11 +40,3 @@ def checker(name: str) -> Checker:
 def of_kind(*kinds: Kind) -> list[str]:
     """Return the names of the checkers that declare one of these kinds."""
     return [name for name, each in _known().items() if each.kind in kinds]
-
-
-def __getattr__(name: str) -> Checker:
-    """Let each checker be imported from here by its name, as in older releases."""
-    is_module = name in (each.name for each in iter_modules(__path__))  # `_known` must not see it half imported
-    if name.startswith("_") or is_module or name not in _known():
-        raise AttributeError(name)
-    return _known()[name]

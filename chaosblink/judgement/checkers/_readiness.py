@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 import msgspec
 
 from chaosblink.judgement._size import Size
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import READINESS, T0, Round
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
 

@@ -110,12 +110,8 @@ def silent(recorded: Round, client: Client) -> str:
     return ""
 
 
-def without_load(recorded: Round) -> str:
-    """Return why the round was not under its stated load until its end; empty if it was."""
-    return str(_without_load(recorded))
-
-
 def _without_load(recorded: Round) -> Fact | str:
+    """Return why the round was not under its stated load until its end; empty if it was."""
     if recorded.load is None:  # rounds of early releases do not say whether the file must exist
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]

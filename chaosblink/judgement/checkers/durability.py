@@ -9,13 +9,23 @@ from itertools import pairwise
 from math import inf
 from typing import Final, Literal
 
-from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.history import (
+    DIRECT,
+    MAINTENANCE,
+    OWN_PATH,
+    PATIENT,
+    PLAIN,
+    Event,
+    FinalRead,
+    Operation,
+    kind_of,
+    store_of,
+)
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers._readiness import vanished
-from chaosblink.judgement.checkers.facts import WEAKER as WEAKER
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.stock_writes import not_looked_for
 
 LEADERS = ("leader", "primary", "master", "active")

@@ -9,8 +9,8 @@ from typing import Literal
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers, roles_by_store
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 

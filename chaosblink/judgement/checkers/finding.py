@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Literal
 
-from chaosblink.judgement.checkers.facts import NAMED as NAMED
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.facts import names as names
 
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.rounds import Round
@@ -53,11 +50,6 @@ class Finding:
 def unknown(why: str) -> Finding:
     """Return the finding for data that allows no answer."""
     return Finding("unknown", None, why)
-
-
-def commonest(reasons: Iterable[str], most: int = NAMED) -> str:
-    """Return `12 x refused, 3 x timeout`."""
-    return ", ".join(f"{count} x {reason}" for reason, count in Counter(reasons).most_common(most))
 
 
 def milliseconds(nanoseconds: int | float) -> float:

@@ -16,10 +16,11 @@ from itertools import combinations
 from math import inf
 from typing import NamedTuple
 
-from chaosblink.history import IN_SETS, OWN_PATH, PLAIN, Event, Operation
+from chaosblink.history import IN_SETS, OWN_PATH, PLAIN, Event, Operation, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, says_it_leads
-from chaosblink.judgement.checkers.finding import milliseconds, names
-from chaosblink.judgement.checkers.rounds import Round, store_of
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers.rounds import Round
 
 REPEATED_NS = 1_000_000_000
 """The observer records each change of an answer at once, and an unchanged answer this often."""

@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from chaosblink.history import LOCUST, Operation
+from chaosblink.history import LOCUST, Operation, store_of
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import NAMED, Errors, Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of, worst
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 PATH = "login"
 LONGEST_DOUBT_NS = 200_000_000

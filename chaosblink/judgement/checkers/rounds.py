@@ -50,8 +50,6 @@ from chaosblink.judgement.checkers.clients import Client, by_path, gathered
 from chaosblink.judgement.checkers.round_facts import RoundFacts
 from chaosblink.judgement.checkers.stock_writes import looked_for, merged
 
-__all__ = ["Round", "load", "store_of"]
-
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
 JOURNAL, READINESS = "journal.json", "readiness.json"

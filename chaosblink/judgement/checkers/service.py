@@ -11,8 +11,8 @@ from chaosblink.history import APPLICATIONS, Operation
 from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import Fact, What, errors_of
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, errors_of, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import described, outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window

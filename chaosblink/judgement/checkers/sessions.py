@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from chaosblink.history import SESSIONS
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import Round
 
 OWN_RULE = "the provider's own rule: "

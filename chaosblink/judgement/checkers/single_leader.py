@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations, groupby
 
-from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of
+from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of, store_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import NAMED, Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import NAMED, Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from chaosblink.history import STAGE, Event
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from math import inf
 
-from chaosblink.history import TRANSFERS, Operation, Transfer
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.history import TRANSFERS, Operation, Transfer, store_of
+from chaosblink.judgement.checkers.facts import Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")

@@ -6,10 +6,8 @@ from collections.abc import Sequence
 
 from chaosblink.history import HOLD, Operation
 from chaosblink.judgement.checkers.clients import Client
-from chaosblink.judgement.checkers.facts import NEVER as NEVER
-from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO as ONLY_AFTER_UNDO
-from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import NEVER, ONLY_AFTER_UNDO, Fact, What, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import LONGEST_NS
 

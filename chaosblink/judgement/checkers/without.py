@@ -9,8 +9,8 @@ from chaosblink.history import APPLICATIONS, HOLD, STILL_AWAY
 from chaosblink.judgement.checkers import proof, service, unaided
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import Fact
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import FEWEST
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from chaosblink.platforms.redaction import LEFT_OUT
+from chaosblink.redaction import LEFT_OUT
 
 TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
 _PLACE = re.compile(rf"({TEMPLATE.pattern}[:,]?|(?<=\bline )\d{{1,5}}:)$")

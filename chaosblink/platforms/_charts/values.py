@@ -20,7 +20,7 @@ from chaosblink.platforms._charts.objects import at, each, flattened, merged, pl
 from chaosblink.platforms._charts.probing import MOST_RENDERS, Key, Prober, changed, split
 from chaosblink.platforms._charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
 from chaosblink.platforms._charts.start_rules import missing
-from chaosblink.platforms.redaction import NAMED
+from chaosblink.redaction import NAMED
 from chaosblink.report._chart_reading import VALUES
 from chaosblink.yaml_files import _documents
 

@@ -15,10 +15,7 @@ from chaosblink.instances import PlatformError, authority, refuse
 from chaosblink.platforms import server_proposals
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.shell import Host, Shell
-from chaosblink.platforms.hosts.survey import IN_FRONT as IN_FRONT
-from chaosblink.platforms.hosts.survey import NO_SERVER as NO_SERVER
-from chaosblink.platforms.hosts.survey import Found as Found
-from chaosblink.platforms.hosts.survey import Member
+from chaosblink.platforms.hosts.survey import Found, Member
 from chaosblink.platforms.method_settings import LONGEST_S, Settings
 from chaosblink.platforms.platform_file import ACCOUNT
 

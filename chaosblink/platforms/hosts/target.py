@@ -31,7 +31,7 @@ from chaosblink.platforms.hosts.server import HostedServer, Location
 from chaosblink.platforms.path_keys import without_header_values
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.platform_file import Part, Parts
-from chaosblink.platforms.redaction import NAMED, SHORTEST
+from chaosblink.redaction import NAMED, SHORTEST
 from chaosblink.state import state_root, unwritable, write_private
 
 SERVERS: dict[str, type[HostedServer]] = {

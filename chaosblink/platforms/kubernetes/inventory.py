@@ -11,7 +11,7 @@ import yaml
 
 from chaosblink import components
 from chaosblink.components import signs
-from chaosblink.components.signs import IN_FRONT, UNKNOWN, Product, Signs
+from chaosblink.components.signs import UNKNOWN, Product, Signs
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import server_proposals
 from chaosblink.platforms.kubernetes import inventory_accounts as accounts
@@ -29,10 +29,8 @@ from chaosblink.platforms.kubernetes.inventory_services import (
 )
 from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
 from chaosblink.platforms.kubernetes.listing import why_not_ready
-from chaosblink.platforms.kubernetes.products import CHANGING, ROLES, WRITES
+from chaosblink.platforms.kubernetes.products import CHANGING, ROLES
 from chaosblink.platforms.place_keys import _files_in_pod
-
-__all__ = ["CHANGING", "IN_FRONT", "WRITES", "Found", "described", "servers"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,8 @@ from psycopg.rows import dict_row
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import ENDPOINT, Instance, one_line
-from chaosblink.products.postgresql import _server_files, libpq, waits
+from chaosblink.products.postgresql import _server_files, libpq
+from chaosblink.products.postgresql._server_files import Connection
 from chaosblink.products.postgresql.description import PATRONI
 from chaosblink.products.postgresql.server import ROLE, Postgresql
 
@@ -117,7 +118,7 @@ class State:
 
 
 @contextmanager
-def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[waits.Connection]:
+def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
     place = server.address, server.port
     options = libpq.parameters(*place, *account) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
@@ -126,7 +127,7 @@ def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str
         link.execute("ROLLBACK")
 
 
-def _rows(link: waits.Connection, query: str, *values: object) -> list[Row]:
+def _rows(link: Connection, query: str, *values: object) -> list[Row]:
     try:
         return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
     except libpq.REFUSALS as error:

@@ -13,7 +13,7 @@ from chaosblink.products.postgresql._failover.apis import inside
 from chaosblink.products.postgresql._failover.repmgr_conf import Files
 
 if TYPE_CHECKING:
-    from chaosblink.components.server import Deployment
+    from chaosblink.components._deployment import Deployment
 
 Connection = psycopg.Connection[Any]
 READ = "SELECT pg_read_file(%s, 0, 1000000, true)"

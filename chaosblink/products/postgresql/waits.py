@@ -22,13 +22,10 @@ from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql import _server_files
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
-from chaosblink.products.postgresql._failover.repmgr_conf import parsed
-from chaosblink.products.postgresql._server_files import READ as READ
-from chaosblink.products.postgresql._server_files import REPMGR_FILES as REPMGR_FILES
-from chaosblink.products.postgresql._server_files import Connection as Connection
+from chaosblink.products.postgresql._server_files import Connection
 
 if TYPE_CHECKING:
-    from chaosblink.components.server import Deployment
+    from chaosblink.components._deployment import Deployment
 
 STANDBY = """
 SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, bigint, boolean)', 'execute'),
@@ -65,7 +62,7 @@ def of_standby(target: Deployment, connect: Callable[[Instance], Connection]) ->
                 return list(of_patroni(on_disk or _from_patroni(target, server), _kill_spares_patroni(target)))
             if "repmgr" in sessions:
                 _, settings = _server_files.repmgr_conf(target, server, link, reads_files)
-                return list(_of_repmgr(settings))
+                return list(of_repmgr(settings))
             return []
     return []
 
@@ -156,12 +153,8 @@ def _until_restarts_end(start_timeout: float, loop_wait: float) -> Wait:
     )
 
 
-def of_repmgr(configuration: str) -> Iterator[Wait]:
-    """Yield the wait for a primary that refuses connections, from the text of a repmgr.conf."""
-    return _of_repmgr(dict(parsed(configuration)))
-
-
-def _of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
+def of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
+    """Yield the wait for a primary that refuses connections, from the settings of a repmgr.conf."""
     if settings.get("failover") != "automatic":
         return
     live = REPMGR | {name: int(value) for name, value in settings.items() if value.isdecimal()}

@@ -16,7 +16,6 @@ from chaosblink.instances import authority
 
 CLUSTER_MODE = "Redis Cluster (cluster mode) is not supported; only a master with replicas and Sentinels can be tested"
 NO_PASSWORD = "it needs a password that its container does not show"
-NEEDS_TLS = "it hangs up, so it probably expects TLS"
 
 
 def ask(door: Door, kind: str) -> Told | None:

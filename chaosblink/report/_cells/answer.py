@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 
 from chaosblink.judgement._impact.downtime import AFTER_HEAL, EACH, Time
 from chaosblink.judgement._impact.logins import IN_WAVES
+from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED
 
 Numbers = dict[str, float | None]
 

@@ -9,12 +9,11 @@ from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement._impact.applications import OwnPath
 from chaosblink.judgement._impact.downtime import AFTER_HEAL
 from chaosblink.judgement._impact.measured import Measured
-from chaosblink.judgement._impact.rulings import Ruling, worst_word
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, PASS, Ruling, worst_word
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, seconds
 from chaosblink.report._cells.answer import AFTER, NOT_MEASURED, NOTHING, Answer, but, time_figure, unmeasured
 from chaosblink.report._cells.data import allowed, with_loss
 from chaosblink.report._overview import stated_load
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, PASS
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,12 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from chaosblink.judgement._impact.data import Data
-from chaosblink.judgement._impact.rulings import Ruling
+from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, PASS, UNKNOWN, Ruling
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, Tally
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.report._cells.answer import NOT_MEASURED, NOTHING, Answer, Numbers, but, unmeasured
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS, UNKNOWN
 
 KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 _WAYS = {AS_CLIENTS: "through the service", DIRECTLY: "sent straight to a server"}

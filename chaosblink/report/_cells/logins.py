@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from chaosblink.judgement._impact.downtime import AFTER_HEAL
 from chaosblink.judgement._impact.logins import COUNTED, LoginImpact
+from chaosblink.judgement._impact.rulings import PASS
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, seconds
 from chaosblink.report._cells.answer import AFTER, NOT_MEASURED, Answer, Numbers, but, promised, time_figure, with_time
-from chaosblink.report.verdict_view import PASS
 
 
 def logins_cell(logins: LoginImpact) -> Answer:

@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 from datetime import date
 
 from chaosblink.judgement._ceilings import compare
-from chaosblink.judgement._impact.rulings import AMISS, key
+from chaosblink.judgement._impact.rulings import AMISS, FAIL, UNKNOWN, key, word_of
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import FAIL, UNKNOWN, Row, _follows_promises, amount, word_of
+from chaosblink.report.verdict_view import Row, _follows_promises, amount
 from chaosblink.signoff.signature import Waiver
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.judgement import promises, reruns
-from chaosblink.judgement._impact.rulings import key
+from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, key, word_of
 from chaosblink.judgement._outcome_rules import Case, RunFailure
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
@@ -22,7 +22,7 @@ from chaosblink.report import circumstances
 from chaosblink.report._deciding import known_failures
 from chaosblink.report.circumstances import ENDS, Circumstances, Failure
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, Row, _follows_promises, read_rows, word_of
+from chaosblink.report.verdict_view import Row, _follows_promises, read_rows
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

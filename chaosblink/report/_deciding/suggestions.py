@@ -10,14 +10,14 @@ import yaml
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement._ceilings import harm_of
 from chaosblink.judgement._harm import HARM, SPOILT_BY_LOSS
-from chaosblink.judgement._impact.rulings import key
+from chaosblink.judgement._impact.rulings import FAIL, key, word_of
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.promises import Promise
 from chaosblink.report import known
 from chaosblink.report._deciding.known_failures import may_be_known
 from chaosblink.report._deciding.outcome_facts import Facts
-from chaosblink.report.verdict_view import FAIL, Row, _is_conformance, class_of, word_of
+from chaosblink.report.verdict_view import Row, _is_conformance, class_of
 
 _LONGEST_S = 999
 """The longest time that a platform file takes."""

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement._impact.downtime import downtimes
-from chaosblink.judgement._impact.rulings import Judged, Ruling, of_servers
+from chaosblink.judgement._impact.rulings import FAIL, Judged, Ruling, of_servers
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import BRIEF_MS
-from chaosblink.report.verdict_view import FAIL, class_of
+from chaosblink.report.verdict_view import class_of
 
 ADDRESS = (
     "Check that the application connects through the address that follows a failover, and not to one server. "

@@ -6,22 +6,22 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 
-from chaosblink.judgement._impact.rulings import AMISS, Judged, facts_of, ruling
-from chaosblink.judgement.checkers.facts import names, seconds
-from chaosblink.judgement.own_tests import TESTS
-from chaosblink.report.single_points import CHECKER
-from chaosblink.report.verdict_view import (
+from chaosblink.judgement._impact.rulings import (
+    AMISS,
     FAIL,
     NOT_RUN,
     NOT_TIMED,
     ORDER,
     UNKNOWN,
-    Row,
-    _follows_promises,
-    amount,
-    sentence,
+    Judged,
+    facts_of,
+    ruling,
     word_of,
 )
+from chaosblink.judgement._impact.single_points import CHECKER
+from chaosblink.judgement.checkers.facts import names, seconds
+from chaosblink.judgement.own_tests import TESTS
+from chaosblink.report.verdict_view import Row, _follows_promises, amount, sentence
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,12 +15,12 @@ from pathlib import Path
 from textwrap import shorten
 
 from chaosblink.history import WallClock
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement._impact.stages import victims_of
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round, load
 from chaosblink.report._findings.turnover import FailedLogins
 from chaosblink.report.explanation import Spent
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.recovery import victims_of
 
 _QUOTED = 4
 """The most warnings that are quoted for one span of time."""

@@ -14,7 +14,9 @@ from typing import Any
 from chaosblink.components.advice import _Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement._impact.downtime import Downtime, downtimes
-from chaosblink.judgement._impact.rulings import Judged, Ruling, ruling
+from chaosblink.judgement._impact.rulings import FAIL, Judged, Ruling, ruling
+from chaosblink.judgement._impact.single_points import CHECKER
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
@@ -22,9 +24,6 @@ from chaosblink.report._findings import application, clues, harms
 from chaosblink.report.explanation import PRICE, Spent, _divided, explained
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for
-from chaosblink.report.recovery import victims_of
-from chaosblink.report.single_points import CHECKER
-from chaosblink.report.verdict_view import FAIL
 
 _IN_HEADLINE = (
     *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),

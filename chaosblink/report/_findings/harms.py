@@ -8,12 +8,12 @@ from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.judgement._impact.downtime import downtimes
 from chaosblink.judgement._impact.measured import total
 from chaosblink.judgement._impact.rulings import Ruling
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import What, is_about, names, seconds
 from chaosblink.report._cells.answer import AFTER
 from chaosblink.report._cells.data import allowed
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.recovery import victims_of
 from chaosblink.report.verdict_view import counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}

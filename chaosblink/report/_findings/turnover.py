@@ -10,12 +10,12 @@ from typing import NamedTuple
 from chaosblink.components import LEADING
 from chaosblink.history import LOCUST, Event, Operation
 from chaosblink.judgement._fault_traits import traits_of
+from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.logins import PATH, logins
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import by_outcome
-from chaosblink.report.recovery import victims_of
 from chaosblink.report.verdict_view import counted
 
 _SOON_NS = 2_000_000_000

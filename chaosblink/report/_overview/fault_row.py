@@ -10,7 +10,7 @@ from chaosblink.components.waits import LEADER
 from chaosblink.instances import ENDPOINT
 from chaosblink.judgement._impact import Impact
 from chaosblink.judgement._impact.downtime import Downtime
-from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Judged, word_of
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -29,7 +29,7 @@ from chaosblink.report._overview import stated_load
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for, evidence_of
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Row, class_of, word_of
+from chaosblink.report.verdict_view import Row, class_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from chaosblink.history import OWN_LOAD, OWN_PATH
 from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers import _readiness
 from chaosblink.judgement.checkers._readiness import Readiness, Reading
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import SHARDS, Run
 from chaosblink.judgement.rule_results import FAIL, OFF, PASS

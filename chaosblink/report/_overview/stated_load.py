@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import is_number
 from chaosblink.report.offered import stated

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, PASS, UNKNOWN
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.report._cells.answer import NOT_MEASURED, Answer
 from chaosblink.report._findings.broken import Broken
 from chaosblink.report._overview.fault_row import Fault
 from chaosblink.report.summary import Summary
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, PASS, UNKNOWN
 
 HEADINGS = {
     "writes": "Time without writes",

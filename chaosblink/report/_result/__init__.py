@@ -16,7 +16,7 @@ from chaosblink import __version__, text_files
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
 from chaosblink.judgement._impact.downtime import Downtime, downtimes
-from chaosblink.judgement._impact.rulings import Judged
+from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Judged
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
 from chaosblink.judgement.checkers.durability import _copies, unread
@@ -27,11 +27,10 @@ from chaosblink.judgement.checkers.logins import logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import PLAN, read_run
 from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
+from chaosblink.report._judged_run import with_promises
 from chaosblink.report._result.joining import platform_id
 from chaosblink.report.explanation import explained
 from chaosblink.report.figures import RoundFigures, figures
-from chaosblink.report.summary import with_promises
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN
 
 FORMAT = 1
 """Rises when a key is removed or changes its meaning."""

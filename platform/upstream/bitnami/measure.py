@@ -22,11 +22,12 @@ from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
 from chaosblink import environment
 from chaosblink.cli.options import clear_errors_of, progress
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._impact.rulings import key
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.locations import RUNS
 from chaosblink.platforms._charts.helm import Chart
 from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import decide, key
+from chaosblink.report.outcome import decide
 from chaosblink.runs.options import Options
 from chaosblink.text_files import FileError
 from chaosblink.yaml_files import read_yaml

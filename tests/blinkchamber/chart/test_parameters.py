@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.local.layout import pg_bin
+from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.locations import CHART
 from chaosblink.waiting import until
 

@@ -18,7 +18,7 @@ from tests.support.kubernetes.fake_api import STOPS_WITHIN_S
 from tests.support.process_target import ProcessTarget
 
 SETTINGS = {"lease_ms": 3000, "ask_ms": 500, "poll_ms": 250, "batch_ms": 1000}
-Make = Callable[..., components.Component]
+Make = Callable[..., components.Server]
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def relay(tmp_path: Path) -> Iterator[Make]:
             server.server_close()
         return Instance(f"eventrelay-{number}", "eventrelay", number, "127.0.0.1", server.server_port, "")
 
-    def make(*roles: str | None, **settings: int) -> components.Component:
+    def make(*roles: str | None, **settings: int) -> components.Server:
         told = [role and {"role": role, "healthy": True, "settings": SETTINGS | settings} for role in roles]
         found = [instance(number, said or None) for number, said in enumerate(told)]
         target = ProcessTarget(tmp_path)

@@ -102,9 +102,6 @@ def test_people_keep_arriving_and_each_one_is_accounted_for(tmp_path: Path) -> N
         scene.people(lambda each: each.outcome == "behind")
         assert read_events(tmp_path / "timeline.jsonl")[-1].kind == "tick"
 
-        process.send_signal(signal.SIGUSR1)
-        scene.people(lambda each: each.rate == 2)
-
 
 @pytest.mark.long
 def test_workers_share_the_rate_and_all_end_when_one_dies(tmp_path: Path) -> None:

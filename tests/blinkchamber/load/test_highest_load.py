@@ -12,6 +12,7 @@ from chaosblink.clients.prober import Brake
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import LOCUST, Arrival, Event
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._impact import served
 from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
@@ -38,7 +39,7 @@ def test_a_search_needs_one_experiment_and_no_load(options: Options) -> None:
 
 
 def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
-    slowest = rates.chosen(COSTS, 3, {}).under(100, 400).at(rates.QUARTER)
+    slowest = rates.chosen(COSTS, 3, {"rates": {"pace": rates.QUARTER}}).under(100, 400)
     [cart] = slowest.applied([PathSpec(CART, 200, 5000)])
     assert (slowest.arriving, cart.interval_ms) == (50, 20)
     assert slowest.stated == "100 requests a second (25 % of the capacity)"
@@ -95,7 +96,7 @@ def test_people_whom_the_generator_left_out_are_not_blamed_on_the_platform() -> 
     recorded = Round("kill", 1, Path(), events=[Event(5, "fault", {"event": "bitten"})])
     became = [("in", 1), ("in", 2), ("gave up", 3), ("crowded", 0), ("behind", 0)]
     recorded.arrivals = [Arrival(1, 2, "in", 1, 9), *(Arrival(6, 7, *each, 9) for each in became)]
-    said = offered.stated(["9 requests a second"] * 2, [offered.people(recorded)])
+    said = offered.stated(["9 requests a second"] * 2, [served.people(recorded)])
     assert said.startswith("The load was 9 requests a second. Of 4 arriving people, 2 never got in, and 1 got in")
     assert "fell behind and left out 1;" in said
     assert offered.stated([""], [Counter()]) == ""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from chaosblink.judgement.checkers import each_outage, outage
+from chaosblink.judgement.checkers import outage
+from chaosblink.judgement.checkers.outage import each_outage
 from tests.support.synthetic_history import a_round, around
 
 PATH = "postgresql/persistent"

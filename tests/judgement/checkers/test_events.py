@@ -10,9 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from blinkchamber.checkers.events import out_of_order
+from blinkchamber.checkers.events import events_arrive, events_delivered, events_in_order, events_once, out_of_order
 from chaosblink.history import EventRead, Operation, write_lines
-from chaosblink.judgement.checkers import events_arrive, events_delivered, events_in_order, events_once
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import load
 from tests.support.synthetic_history import T0, a_round

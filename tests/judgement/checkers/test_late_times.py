@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
-from chaosblink.judgement import promises
+from chaosblink.judgement import attempts
 from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers.rounds import HISTORY, Round
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.reruns import is_late
 from chaosblink.judgement.slowness import Slowness
-from chaosblink.judgement.verdicts import still_disturbed
+from chaosblink.judgement.verdicts import check_rounds
 from chaosblink.report import chart_round
 from tests.support.recordings.late_times import (
     BACK,
@@ -322,12 +322,11 @@ def test_a_thin_recording_or_a_missing_file_is_unknown_on_a_slow_machine(away_s:
         (NONE_FAILS, 0, 2000, "not timed"),
     ],
 )
-def test_a_round_is_repeated_if_our_clients_could_have_missed_a_breach(about, away_s, stall_ms, verdict, monkeypatch):
-    monkeypatch.setattr(promises, "of_run", lambda _: [about])
+def test_a_round_is_repeated_if_our_clients_could_have_missed_a_breach(about, away_s, stall_ms, verdict):
     made = recorded([*machine(ALWAYS), Event(T0 + 9 * SECOND, "tick", {"late": stall_ms * MS})], ("fail", away_s))
     assert judged(about, made).verdict == verdict
-    repeated = still_disturbed(Run(Path(), experiments=[RunExperiment(EXPERIMENT, [made])]))
-    assert repeated == [made.number] * (verdict == "not timed")
+    checked = check_rounds(Run(Path()), RunExperiment(EXPERIMENT, [made]), [about])
+    assert list(attempts.due(checked, strict=True)) == [made.number] * (verdict == "not timed")
 
 
 def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:

@@ -9,7 +9,6 @@ import pytest
 from chaosblink.history import Event, write_lines
 from chaosblink.judgement.checkers import planned_change
 from chaosblink.judgement.checkers.rounds import load
-from chaosblink.judgement.slowness import WATCHED
 from tests.support.synthetic_history import T0, around
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -27,7 +26,7 @@ def compared(tmp_path):
                 folder = tmp_path / name / f"round-{number:02d}"
                 folder.mkdir(parents=True)
                 (folder / "round.json").write_text(
-                    json.dumps({"component": "redis", "paths": {PATH: {}}, WATCHED: True})
+                    json.dumps({"component": "redis", "paths": {PATH: {}}, "machine_watched": True})
                 )
                 write_lines(folder / "history.jsonl", around([("fail", outage), ("ok", 5)], PATH))
                 ticks = [Event(T0, "tick", {"late": late_tick})]

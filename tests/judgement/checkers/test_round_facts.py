@@ -8,15 +8,9 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import Event, FinalRead, HistoryError, read_operations, to_line
-from chaosblink.judgement.checkers import (
-    UnknownChecker,
-    below_configured,
-    checker,
-    configured,
-    proof,
-    redundancy,
-    residue,
-)
+from chaosblink.judgement.checkers import UnknownChecker, checker, proof
+from chaosblink.judgement.checkers.outage import below_configured, configured
+from chaosblink.judgement.checkers.proof import redundancy, residue
 from chaosblink.judgement.checkers.rounds import load
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from chaosblink.history import Event
-from chaosblink.judgement.checkers import stage_hit
+from chaosblink.judgement.checkers.stages import stage_hit
 from tests.support.synthetic_history import T0, a_round
 from tests.support.synthetic_scenarios import SECOND
 

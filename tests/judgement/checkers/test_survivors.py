@@ -8,18 +8,14 @@ from typing import Any
 import pytest
 
 from chaosblink.history import Event, FinalRead, Operation
-from chaosblink.judgement.checkers import (
-    after_heal,
-    bounded_loss,
-    failover,
-    leader_stays,
-    no_majority,
-    redundancy,
-    single_leader,
-    steady,
-    steps_down,
-)
+from chaosblink.judgement.checkers import failover, single_leader
+from chaosblink.judgement.checkers.durability import bounded_loss
+from chaosblink.judgement.checkers.failover import leader_stays, steps_down
+from chaosblink.judgement.checkers.logins import steady
+from chaosblink.judgement.checkers.outage import after_heal
+from chaosblink.judgement.checkers.proof import redundancy
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.single_leader import no_majority
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.synthetic_scenarios import MS, SECOND
 

@@ -9,8 +9,8 @@ from chaosblink.history import FinalRead, Operation, write_lines
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import load
-from chaosblink.report.likely_settings import sentences
 from chaosblink.report.publish import print_table, publish
+from tests.support.advice import advice_on
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP
 from tests.support.synthetic_history import MS, T0, a_round
@@ -45,22 +45,22 @@ def judged(folder, more, lost_ms, held=("kept",)):
 def test_only_a_loss_beyond_the_files_bound_fails_and_names_the_setting(tmp_path, more, lost_ms, promise, verdict):
     [row] = judged(tmp_path, more, lost_ms)
     assert (row["promise"], row["verdict"]) == (promise, verdict)
-    said = sentences({"postgresql": ASYNCHRONOUS}, [row])
+    said = advice_on({"postgresql": ASYNCHRONOUS}, row)
     assert ["synchronous_standby_names is empty" in each for each in said] == [True] * (verdict == "fail")
-    assert not sentences({"postgresql": {"replication": "synchronous"}}, [row])
+    assert not advice_on({"postgresql": {"replication": "synchronous"}}, row)
 
 
 def test_with_patroni_the_setting_is_synchronous_mode(tmp_path):
-    rows = judged(tmp_path, "", 61)
-    assert "synchronous_mode" in sentences({"postgresql": ASYNCHRONOUS | {"managed by": "Patroni"}}, rows)[0]
-    assert "synchronous_mode" not in sentences({"postgresql": ASYNCHRONOUS}, rows)[0]
+    [row] = judged(tmp_path, "", 61)
+    assert "synchronous_mode" in advice_on({"postgresql": ASYNCHRONOUS | {"managed by": "Patroni"}}, row)[0]
+    assert "synchronous_mode" not in advice_on({"postgresql": ASYNCHRONOUS}, row)[0]
 
 
 @pytest.mark.parametrize("more", ["", "may_lose: 1s"])
 def test_a_duplicate_fails_and_is_not_blamed_on_replication(tmp_path, more):
     [row] = judged(tmp_path, more, 61, ("kept", "last", "last"))
     assert row["verdict"] == "fail"
-    assert not sentences({"postgresql": ASYNCHRONOUS}, [row])
+    assert not advice_on({"postgresql": ASYNCHRONOUS}, row)
 
 
 def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_path, capsys):
@@ -93,5 +93,5 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
 )
 def test_a_master_that_returns_empty_is_not_blamed_on_replication(fault, appendonly, cause):
     row = {"experiment": fault, "promise": "x", "verdict": "fail", "why": "a (master): 446 lost", "measured": {}}
-    [said] = sentences({"redis": {"replication": "asynchronous", "appendonly": appendonly}}, [row])
+    [said] = advice_on({"redis": {"replication": "asynchronous", "appendonly": appendonly}}, row)
     assert cause in said

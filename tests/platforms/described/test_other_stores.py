@@ -7,9 +7,9 @@ import pytest
 
 from chaosblink import plugins
 from chaosblink.platforms import platform_file
-from chaosblink.report.likely_settings import sentences
 from chaosblink.runs.preflight import remedy
 from chaosblink.text_files import FileError
+from tests.support.advice import advice_on
 from tests.support.described.shop import box
 
 MODULE = """
@@ -78,7 +78,7 @@ def test_a_wrong_value_or_another_products_key_is_refused(tmp_path, keys, said):
 def test_its_advice_reaches_the_check_and_the_report():
     assert remedy(SimpleNamespace(), "ledger", "one is silent (bad key)") == "correct api_key in the platform file"
     row = {"experiment": "ledger-leader-kill", "promise": "a", "verdict": "fail", "why": "2 lost", "measured": {}}
-    assert sentences({"ledger": {"copies": "1"}}, [row]) == ["copies is 1."]
+    assert advice_on({"ledger": {"copies": "1"}}, row) == ["copies is 1."]
 
 
 def test_describe_finds_it_by_its_port_but_not_in_the_control_plane(shop):

@@ -10,7 +10,6 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import ADDED, Round
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.slowness import WATCHED
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
 from tests.support.synthetic_history import T0, a_round, history
 from tests.support.synthetic_scenarios import SECOND
@@ -32,7 +31,7 @@ def recorded(events: Iterable[Event], *after: tuple[Any, float], **settings: Any
     """A round of 40 s after the fault, which ends in successes unless `after` lasts that long."""
     rest = ("ok", 40 - sum(seconds for _, seconds in after))
     operations = history([("ok", 12), *after, rest], PATH, 100, T0 - 12 * SECOND)
-    facts = {WATCHED: True, "normal_again": True, "paths": {PATH: {"interval_ms": 100, "deadline_ms": 2000}}}
+    facts = {"machine_watched": True, "normal_again": True, "paths": {PATH: {"interval_ms": 100, "deadline_ms": 2000}}}
     return a_round(operations, events, **facts | settings)
 
 

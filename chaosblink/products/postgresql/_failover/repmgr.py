@@ -16,11 +16,12 @@ from psycopg.conninfo import conninfo_to_dict
 
 from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql import _readings, _server_files, waits
+from chaosblink.products.postgresql import _readings, _server_files
 from chaosblink.products.postgresql._failover import known
 from chaosblink.products.postgresql._failover.apis import CONNECT_S
 from chaosblink.products.postgresql._failover.takeover import Manager, dies_with, leads_elsewhere
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
+from chaosblink.products.postgresql._server_files import Connection
 from chaosblink.products.postgresql.server import Postgresql
 
 _DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
@@ -122,7 +123,7 @@ def _is_usual(name: str, command: str) -> bool:
     return not command or (_program(command) in programs and verb in _words(command))
 
 
-def _missing_files(link: waits.Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
+def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Yield each command whose program, script or repmgr.conf does not exist, and a wrong data_directory."""
     with suppress(NotChecked, KeyError):
         if _readings._rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):

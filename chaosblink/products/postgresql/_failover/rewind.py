@@ -12,9 +12,10 @@ import yaml
 from chaosblink import yaml_files
 from chaosblink.components.rules import NotChecked, NotUnderstood
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql import _readings
 from chaosblink.products.postgresql._failover import known
 from chaosblink.products.postgresql._readings import Row
+from chaosblink.products.postgresql._server_files import Connection
 from chaosblink.products.postgresql.server import Postgresql
 
 USES_REWIND, COPIES = "use_pg_rewind", "remove_data_directory_on_diverged_timelines"
@@ -67,7 +68,7 @@ def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
     return None
 
 
-def _section(link: waits.Connection) -> Row:
+def _section(link: Connection) -> Row:
     """Return the section `postgresql` of the file that names this server's data directory."""
     for place in _PLACES:
         with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):

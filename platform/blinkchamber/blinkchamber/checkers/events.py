@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.facts import Fact, What, Wording
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import EVENT_READS, HISTORY, T0, TIMELINE, Round
 

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from chaosblink.history import FinalRead, store_of
-from chaosblink.judgement.checkers.facts import Fact, What, Wording
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 

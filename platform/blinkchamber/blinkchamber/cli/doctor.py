@@ -19,9 +19,9 @@ import click
 import psutil
 
 from blinkchamber.chart import _vault_download, capacity, vault_program
+from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
-from blinkchamber.local.layout import pg_bin
 from blinkchamber.local.target import read_record, standing
 from chaosblink.environment import for_tools
 from chaosblink.limits import allowed_cores

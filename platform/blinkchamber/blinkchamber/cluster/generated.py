@@ -18,7 +18,7 @@ from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
-from chaosblink.components.server import CA as CA_FILE
+from chaosblink.components.entry import CA as CA_FILE
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.names import NAMESPACE
 

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
+from chaosblink.components.entry import CA
+from chaosblink.components.server import PATIENCE_S, Bound, Library
 from chaosblink.components.waits import PROXY, Wait
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.products.vault import server

@@ -14,7 +14,7 @@ import pytest
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.platforms.redaction import ways_to_write
+from chaosblink.redaction import ways_to_write
 
 WITHIN_S = 20.0
 DOES_NOT_APPLY = "does not apply: "
@@ -115,10 +115,6 @@ def _environment(pid: int) -> tuple[str, bytes] | None:
         return f"{pid} {(place / 'comm').read_text().strip()}", (place / "environ").read_bytes()
     except OSError:
         return None
-
-
-look, Look = inspect, Inspection
-"""The names of earlier releases."""
 
 
 ANY_SECRET = "redis-password"

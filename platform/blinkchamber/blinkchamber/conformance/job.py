@@ -30,9 +30,7 @@ from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.terminal import aligned
-from chaosblink.waiting import Timeout, until
-
-__all__ = ["TURN_S", "Timeout", "shared", "turn"]
+from chaosblink.waiting import until
 
 TURN_S = 180.0
 """Seconds that a test waits for its turn: longer than all other tests of a run take together."""

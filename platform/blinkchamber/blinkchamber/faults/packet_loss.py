@@ -10,7 +10,6 @@ from chaosblink.faults import links
 from chaosblink.faults._nearby import Nearby
 from chaosblink.faults._nearby_network import NearbyNetwork
 from chaosblink.faults._verbs import Span
-from chaosblink.faults.links import FIRST_DROP_S as FIRST_DROP_S
 from chaosblink.platforms.hosts import rules
 
 

@@ -46,10 +46,6 @@ class ReplaceCa:
         return self._signal.residue(victims)
 
 
-ReplacedCa = ReplaceCa
-"""Its name in a cluster in earlier releases."""
-
-
 def replaced(target: Target, ask: Callable[[], Effect]) -> Effect:
     """Request a new CA and return the effect once it has replaced the old one everywhere."""
     before = _trusted(target)

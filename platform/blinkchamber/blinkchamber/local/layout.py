@@ -11,14 +11,11 @@ from typing import Any
 from blinkchamber import components
 from blinkchamber.chart.chart_values import cheap, complete, overridden
 from blinkchamber.components.deployed import Group
-from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.local import network, unpacked
 from chaosblink.components import Server
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
-
-__all__ = ["enter", "environment", "hosts", "pg_bin", "run_as", "through_the_edge"]
 
 IDENTITY_HOST = "identity.blinkchamber.test"
 VAULT_HOST = "vault.blinkchamber.test"

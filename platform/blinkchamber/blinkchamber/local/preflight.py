@@ -17,8 +17,9 @@ from typing import Any
 import psutil
 
 from blinkchamber.components import ALL
+from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.local import network
-from blinkchamber.local.layout import Layout, load_values, pg_bin
+from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import state_of
 from blinkchamber.locations import CHART
 from chaosblink import text_files

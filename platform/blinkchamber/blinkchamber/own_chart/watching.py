@@ -15,7 +15,8 @@ from chaosblink.platforms._charts.objects import each, text
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
-from chaosblink.platforms.redaction import SHORTEST, without_secrets
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.redaction import SHORTEST
 from chaosblink.state import write_private
 
 Progress = Callable[[str], None]

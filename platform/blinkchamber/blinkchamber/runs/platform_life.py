@@ -144,7 +144,7 @@ def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
     return rows, gaps
 
 
-def _until(component: components.Component, within: float, progress: Callable[[str], None]) -> None:
+def _until(component: components.Server, within: float, progress: Callable[[str], None]) -> None:
     said = ""
 
     def redundant() -> bool:

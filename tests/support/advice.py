@@ -1,0 +1,18 @@
+"""Asks the report which settings explain a verdict, without a recorded run."""
+
+from types import SimpleNamespace
+from typing import Any
+
+from chaosblink.report.likely_settings import advice_for
+from chaosblink.report.recovery import Course
+from tests.support.synthetic_history import a_round, around
+
+
+def advice_on(settings: dict[str, Any], row: dict[str, Any]) -> list[str]:
+    """Return the advice on a verdict whose round blames the products in `settings`, also for any lost write."""
+    recorded, kinds = a_round(around([("ok", 1)])), [*settings]
+    losses = [SimpleNamespace(store=store, unreplicated=kinds) for store in recorded.stores("all")]
+    evidence = SimpleNamespace(components=kinds, losses=losses, obstacles=[])
+    figures: Any = SimpleNamespace(recorded=recorded, course=Course(), evidence=evidence)
+    promise: Any = SimpleNamespace(arguments={})
+    return advice_for(settings, [(row, promise)], [figures])
