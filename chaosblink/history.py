@@ -329,8 +329,8 @@ class Tail:
     def __init__(self, path: Path, from_start: bool = False) -> None:
         self._path, self._offset = path, path.stat().st_size if path.exists() and not from_start else 0
 
-    def new_lines(self) -> Iterator[dict[str, Any]]:
-        """Yield the complete lines since the last call, except those that a full disk has torn."""
+    def new_lines(self, skip_torn: bool = True) -> Iterator[dict[str, Any]]:
+        """Yield the complete lines since the last call. One that a full disk has torn is skipped, or an error."""
         if not self._path.exists():
             return
         with self._path.open("rb") as file:
@@ -340,7 +340,8 @@ class Tail:
                 try:
                     yield json.loads(line)
                 except json.JSONDecodeError:
-                    continue
+                    if not skip_torn:
+                        raise
 
 
 def _interned(value: Any) -> Any:

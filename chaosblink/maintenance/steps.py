@@ -138,7 +138,7 @@ class _Listener:
         mark("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
 
     def _read(self) -> None:
-        messages = list(self._messages.new_lines())
+        messages = list(self._messages.new_lines(skip_torn=False))
         if messages:  # the command may have replaced a secret
             self._secrets = [*{*self._secrets, *logs.secrets_of(self._services)}]
         keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
