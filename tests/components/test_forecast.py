@@ -60,9 +60,9 @@ def test_the_answer_comes_first(results, answer, verdict, code, tmp_path, monkey
     assert ("<failure" in (tmp_path / "junit.xml").read_text()) == bool(code)
 
 
-@pytest.mark.parametrize(("status", "code"), [(PASS, 1), (NOT_CHECKED, 1), (OFF, 0)])
-def test_strict_needs_a_successor_unless_that_rule_is_off(status, code):
-    assert replace(readiness(result(PASS), result(status, Step.CHOOSE)), strict=True).exit_code == code
+@pytest.mark.parametrize(("status", "code"), [(PASS, 2), (NOT_CHECKED, 2), (OFF, 0)])
+def test_a_pass_needs_a_successor_unless_that_rule_is_off(status, code):
+    assert readiness(result(PASS), result(status, Step.CHOOSE)).exit_code == code
 
 
 @pytest.mark.parametrize("results", [[], [result(OFF, Step.CHOOSE)]], ids=["no rule", "all off"])

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.components.rules import NotUnderstood, Unexamined
+from chaosblink.components.rules import Assumed, NotUnderstood
 from chaosblink.products.redis import _settings as of_redis
 from chaosblink.products.redis import _understood
 from chaosblink.products.redis._readings import State, View
@@ -39,7 +39,7 @@ def test_only_a_foreign_module_is_named():
         ("cache1", "10.0.0.1", "machines", [NotUnderstood]),
         ("10.0.0.1", "cache1", "machines", [NotUnderstood]),
         ("cache1.shop.internal", "10.0.0.1", "containers", [NotUnderstood]),
-        ("cache-0.cache.shop.svc.cluster.local", "10.0.0.1", "selector", [Unexamined]),
+        ("cache-0.cache.shop.svc.cluster.local", "10.0.0.1", "selector", [Assumed]),
     ],
 )
 def test_a_name_that_may_vanish_with_its_server(watched, followed, place, kinds):

@@ -147,7 +147,7 @@ def test_the_summary_fits_on_two_printed_pages_before_the_details(
     titles = [title(file.stem) for file in kinds.files_in(EXPERIMENTS).values()]
     faults = [replace(summary.faults[0], title=each) for each in titles]
     faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
-    monkeypatch.setattr("chaosblink.report.publish.summarise", lambda *_: replace(summary, faults=faults))
+    monkeypatch.setattr("chaosblink.report.publish._summary", lambda *_: replace(summary, faults=faults))
     monkeypatch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
     waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * waived
     decision = Decision(

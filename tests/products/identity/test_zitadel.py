@@ -77,7 +77,7 @@ def test_ids_and_secrets_are_read_from_vault_once(fake: Fake, target: SimpleName
 
 
 def test_the_clients_get_the_seeded_users_and_their_mail_from_the_services(target: Any) -> None:
-    target.settings["zitadel"]["env"] = {"SEED_USERS": 7}
+    target.settings["zitadel"]["env"] = {"SEED_USERS": 7, "BCRYPT_COST": 12}
     spec = Spec("run", "", [], [], services=routes.services_of_users(target))
     assert (LoginRoute.of(spec).users, LoginRoute.of(spec).client_id) == (7, "1")
     assert LoginRoute.of(spec) == routes.login_route(target)
