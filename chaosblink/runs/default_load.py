@@ -48,14 +48,15 @@ def of(target: Target, loses_a_node: bool = False) -> Rates:
         return rates.chosen(costs, None, target.settings)
 
     slow, needs = slowness(target), extras.of(target).cores_under_load()
-    cores = allowed_cores() / slow
+    node_cores = psutil.cpu_count() or 1
+    cores = (node_cores if names.in_pod() else allowed_cores()) / slow  # a pod's CPU limit is not that of the servers
     spare = cores - (needs and needs + LOGINS_PER_SECOND * hash_ms / 1000)
     if names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
-        spare = min(spare - (needs and KUBERNETES_CORES), rates.ROUND_CORES)
+        spare = min(spare - KUBERNETES_CORES, allowed_cores() / slow, rates.ROUND_CORES)
     found = rates.chosen(costs, round(max(0.0, spare), 2), target.settings)
     if not needs or found.given.keys() & {"users", "logins"}:
         return found
-    boots_here = loses_a_node and names.in_pod() and (psutil.cpu_count() or 1) < _CORES_FOR_A_BOOT
+    boots_here = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
     return _with_arrivals(found, cores, hash_ms, boots_here)
 
 

@@ -37,7 +37,7 @@ class Unreachable(Target):
 @pytest.fixture
 def machine(monkeypatch):
     def become(cores, slowness=1.0, in_pod=False):
-        monkeypatch.setattr(default_load, "allowed_cores", lambda: cores)
+        monkeypatch.setattr(default_load, "allowed_cores", lambda: 1 if in_pod else cores)  # as a run's pod has
         monkeypatch.setattr(default_load.psutil, "cpu_count", lambda: cores)
         monkeypatch.setattr(default_load, "slowness", lambda _: slowness)
         monkeypatch.setattr(default_load.names, "in_pod", lambda: in_pod)
@@ -59,7 +59,8 @@ def machine(monkeypatch):
         (2, 1, True, STAND_IN, 2, 22),
         (2, 2, True, STAND_IN, 4, 10),
         (32, 1, True, STAND_IN, 2, 22),
-        (1, 1, True, NO_ARRIVALS, 2, 0),
+        (2, 1, True, NO_ARRIVALS, 2, 0),
+        (2, 2, True, NO_ARRIVALS, 4, 0),
     ],
 )
 def test_the_load_follows_the_machine(machine, cores, slowness, in_pod, needs, pace, load):
