@@ -106,7 +106,7 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
     account |= _secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
     _secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
     cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *_pods.mounted(api, server)])
-    return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: int(cost)}
+    return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: cost}
 
 
 def _variables(server: Member) -> list[str]:
