@@ -17,12 +17,11 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
-_STORES = re.compile(
-    r"(?i)(postgres(ql)?|postgis|pgvector|timescaledb(-ha)?|redis(-stack(-server)?)?|valkey|keydb|dragonfly|memcached"
-    r"|mysql|mariadb(-galera)?|mongo(db)?|percona-.*|cockroach|cassandra|clickhouse(-server)?|mssql/server|elasticsearch"
-    r"|opensearch|etcd|consul|zookeeper)"
+_OTHER_STORES = (
+    "mysql|mariadb(-galera)?|mongo(db)?|percona-.*|cockroach|cassandra|clickhouse(-server)?|mssql/server|dragonfly"
+    "|elasticsearch|opensearch|etcd|consul|zookeeper"
 )
-"""The images of databases, also of those whose variants no rule recognizes."""
+"""The images of databases that no rule judges."""
 _RUNS_NO_SERVERS = re.compile(
     r"(.+\.)?("
     r"cert-manager\.io|external-secrets\.io|secrets\.hashicorp\.com|bitnami\.com"  # certificates and secrets
@@ -53,17 +52,18 @@ def stores(release: Subject) -> Found:
         yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
     stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
-    for pods in unknown:
-        if pods.object.kind in ("StatefulSet", "Deployment") and any(map(_is_a_store, pods.containers)):
+    images = "|".join([_OTHER_STORES, *(each for product in release.products for each in product.images)])
+    for pods in (one for one in unknown if one.object.kind in ("StatefulSet", "Deployment")):
+        if any(_is_a_store(box, images) for box in pods.containers):
             yield Unknown(f"{pods} runs a database that BlinkChaos does not know")
     if names := [one.object.name for one in stateful]:
         yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
 
 
-def _is_a_store(box: Container) -> bool:
+def _is_a_store(box: Container, images: str) -> bool:
     """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
     path = re.sub(r"@.*|:[^/]*$", "", text(box.spec, "image")).split("/")
-    is_its_image = any(_STORES.fullmatch("/".join(path[-parts:])) for parts in (1, 2))
+    is_its_image = any(re.fullmatch(images, "/".join(path[-parts:])) for parts in (1, 2))
     return is_its_image and (box.workload.object.kind == "StatefulSet" or bool(box.ports) or not box.words)
 
 

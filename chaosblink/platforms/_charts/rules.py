@@ -58,6 +58,8 @@ class Product:
     peer_ports: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
     need_a_majority: tuple[str, ...] = ()
+    images: tuple[str, ...] = ()
+    """Patterns for the names of its images and their variants, which count as not read unless a rule knows them."""
 
 
 class Subject(Release):

@@ -69,7 +69,12 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     }
 
 
-PRODUCT = Product({"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"}, _repairs, _operated)
+PRODUCT = Product(
+    {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
+    _repairs,
+    _operated,
+    images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
+)
 
 
 def _clusters(release: Subject, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:

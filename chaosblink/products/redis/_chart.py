@@ -51,7 +51,12 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
 
 
-PRODUCT = Product({"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"}, _repairs, need_a_majority=("sentinel",))
+PRODUCT = Product(
+    {"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
+    _repairs,
+    need_a_majority=("sentinel",),
+    images=("redis(-stack(-server)?)?", "valkey", "keydb"),
+)
 
 
 def _setting(server: Container, name: str) -> str | None:
