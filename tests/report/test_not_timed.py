@@ -1,9 +1,7 @@
-"""A late time that the machine explains: on the first page with its figure, never kept, decisive only when strict."""
+"""A late time that the machine explains: on the first page with its figure, and never a pass."""
 
 from __future__ import annotations
 
-import json
-import shutil
 import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 from datetime import date
@@ -62,22 +60,9 @@ def test_it_appears_on_the_first_page_and_is_not_counted_as_kept(
     assert "not timed here: A Redis set accepts writes again" in (late / "index.html").read_text()
 
 
-def test_ci_sees_it_as_skipped(late: Path) -> None:
-    suite = next(ElementTree.parse(junit(late)).getroot().iter("testsuite"))
-    assert suite.get("failures") == "0"
-    assert int(suite.get("skipped", 0)) == len(list(suite.iter("skipped"))) > 0
-
-
-def test_it_fails_only_a_strict_run(late: Path, tmp_path: Path) -> None:
-    assert decide(late).code == 0
-    strict = Path(shutil.copytree(late, tmp_path / "strict"))
-    facts = json.loads((strict / "run.json").read_text())
-    facts["options"]["strict"] = True
-    (strict / "run.json").write_text(json.dumps(facts))
-    assert decide(strict).code != 0
-    publish(strict)
-    assert read(strict).verdict == "INCONCLUSIVE"
-    assert {failure.get("type") for failure in ElementTree.parse(strict / "junit.xml").iter("failure")} == {"not timed"}
+def test_it_is_no_pass_in_the_exit_code_or_in_ci(late: Path) -> None:
+    assert decide(late).code == 2
+    assert {failure.get("type") for failure in ElementTree.parse(junit(late)).iter("failure")} == {"not timed"}
 
 
 def test_every_summary_says_inconclusive(late: Path) -> None:
@@ -114,6 +99,6 @@ def test_the_first_page_and_the_promise_say_why_a_round_was_repeated() -> None:
 def test_the_advice_always_warns_that_a_delay_may_be_real(late: Path, checker: str) -> None:
     promise = next(each.id for each in of_run(late) if each.checker == checker)
     said = conditions.advice(read_run(late), [{"experiment": "kill", "promise": promise, "verdict": "not timed"}])
-    assert "run kill again on a quieter or faster machine; a slow one can hide a real delay." in said
+    assert "run kill again with more CPU to spare" in said
     assert ("a lot of data to load" in said) == (checker == "redundancy")
-    assert "a slow one can hide a real delay" in (late / "index.html").read_text()
+    assert "a slow or full machine can hide a real delay" in (late / "index.html").read_text()

@@ -175,7 +175,7 @@ def test_a_run_that_was_cut_short_is_neither_accepted_nor_compared(runs, keys):
     shutil.rmtree(run / EXPERIMENT)
     (run / "verdicts.json").unlink(missing_ok=True)
     assert "could not be judged: " in call(2, "sign", run, "--key", keys / "own")
-    assert "in 1 of 1 rounds in the new run" in call(2, "compare", runs / "signed", run)
+    assert "round-01 is missing" in call(2, "compare", runs / "signed", run)
 
 
 def test_a_run_is_not_its_own_baseline(runs):

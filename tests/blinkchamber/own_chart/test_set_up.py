@@ -6,8 +6,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from blinkchamber.own_chart import _zitadel, set_up
-from blinkchamber.own_chart.set_up import SetUp, read_corrections
+from blinkchamber.own_chart import _zitadel
+from blinkchamber.own_chart.set_up import SetUp, _checked, read_corrections
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import api
@@ -135,5 +135,5 @@ def test_the_users_own_account_is_left_alone(shop, monkeypatch):
 )
 def test_the_cost_of_the_password_hash_is_read_from_the_pod(settings, cost):
     assert _zitadel.bcrypt_cost(settings) == cost
-    entry = {"namespace": "a", "selector": "app=a", "service": "a", "secret": "a", "issuer": "https://id.test"}
-    assert set_up._checked({"identity": entry | {"bcrypt_cost": _zitadel.bcrypt_cost(settings)}})
+    entry = {"namespace": "a", "selector": "app=a", "service": "a:80", "secret": "a", "issuer": "https://id.test"}
+    assert _checked({"identity": entry | {"bcrypt_cost": _zitadel.bcrypt_cost(settings)}})
