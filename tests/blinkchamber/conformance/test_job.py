@@ -47,7 +47,7 @@ sys.exit(job._try(target, "conformance", [Path(sys.argv[2])], ["-n0"], secrets=l
 
 
 @pytest.mark.changes_checkout
-@pytest.mark.parametrize(("held", "code"), [(True, 0), (False, 1)])
+@pytest.mark.parametrize(("held", "code"), [(True, 2), (False, 1)])  # one test is not timed
 def test_a_failed_test_is_reported_and_sets_the_exit_code(held: bool, code: int, tmp_path: Path) -> None:
     with tempfile.TemporaryDirectory(dir=SUITES, prefix="tried-") as folder:
         file = Path(folder) / "test_conformance.py"
