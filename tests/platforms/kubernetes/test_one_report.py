@@ -66,7 +66,7 @@ def tox(environment: str, *commands: str) -> Any:
     settings = ConfigParser()
     settings.read(ROOT / "tox.ini")
     text = settings[f"testenv:{environment}"]["commands"].replace("--target kind", f"--context {CONTEXT}")
-    text = re.sub(r'(- )?scripts/logged.sh ".*?"', "", text)
+    text = re.sub(r'(?m)^- |scripts/logged.sh ".*?"', "", text)
     lines = [shlex.split(line)[1:] for line in text.replace("{posargs}", "vault-leader-kill").strip().splitlines()]
     return [CliRunner().invoke(main, line, catch_exceptions=False) for line in lines if line[0] in commands][-1]
 
