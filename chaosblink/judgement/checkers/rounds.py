@@ -274,13 +274,13 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     if unseen := recorded.settings.get("unseen"):
         recorded.excused = locked_out([*recorded.operations, *recorded.applications], unseen)
         recorded.patient = without_bypasses(recorded.patient, unseen, recorded.t0 or 0)
-    if recorded.settings.get("own_trouble") or _has_lost_writes(recorded):  # an unrecorded id may still be ours
+    if recorded.settings.get("own_trouble") or _is_cut_short(recorded):  # an unrecorded id may still be ours
         known = {op.id for op in recorded.written}
         recorded.final_reads = [replace(one, ids=[x for x in one.ids if x in known]) for one in recorded.final_reads]
     return recorded
 
 
-def _has_lost_writes(recorded: Round) -> bool:
+def _is_cut_short(recorded: Round) -> bool:
     """Return whether a recording of writes has fewer lines than when the round ended."""
     ends, held = recorded.settings.get("ends", {}), {HISTORY: recorded.operations, PATIENT: recorded.patient}
     return any(name in ends and len(operations) < ends[name][0] for name, operations in held.items())
