@@ -7,8 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement import machine
+from chaosblink.judgement import _impact, machine, promises
 from chaosblink.judgement._releases import RULES
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.report import summary
 from chaosblink.report.publish import publish
@@ -38,3 +39,10 @@ def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_pa
     assert "round 1: the machine left it untimed" in again
     assert "(repeats 1)" in page
     assert "in a round that did not count" in page
+
+
+def test_a_repeat_that_is_untimed_itself_gives_no_figure_for_the_logins():
+    sound, untimed = Round("kill", 1, Path()), Round("kill", 2, Path(), {"repeats": 1, "retimes": True})
+    promise = next(each for each in promises.load() if each.id == "logins-recover-with-postgresql")
+    verdict = {"verdict": "pass", "not_counted": {"2": "the machine left it untimed"}}
+    assert _impact._left_out([(verdict, promise)], [sound, untimed]) == {2}

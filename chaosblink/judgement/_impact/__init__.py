@@ -14,12 +14,13 @@ from typing import Generic
 from chaosblink.judgement._impact.applications import OwnPath, own_paths
 from chaosblink.judgement._impact.data import Data, data_of
 from chaosblink.judgement._impact.downtime import Downtime, R, downtimes
-from chaosblink.judgement._impact.logins import LoginImpact, logins_of
+from chaosblink.judgement._impact.logins import LOGINS, LoginImpact, logins_of
 from chaosblink.judgement._impact.rulings import FAIL, Judged, facts_of, of_servers, ruling
 from chaosblink.judgement._impact.served import LockedOut, Served
 from chaosblink.judgement._impact.writes import Writes, writes_of
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.rounds import superseded
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.rounds import Round, superseded
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +55,7 @@ def impact_of(judged: Sequence[Judged], rounds: Sequence[R]) -> Impact[R]:
 def _with_valid_times(judged: Sequence[Judged], rounds: Sequence[R]) -> list[R]:
     """Return the rounds. One that is superseded keeps only its stores' figures, unless it proves a late time."""
     late = [each for each in map(ruling, judged) if each.verdict == FAIL and checker(each.checker).TIMING]
-    left_out = superseded(one.recorded for one in rounds)
+    left_out = _left_out(judged, [one.recorded for one in rounds])
 
     def valid(one: R) -> R:
         number, is_spoilt = one.recorded.number, "own_trouble" in one.recorded.settings
@@ -67,3 +68,12 @@ def _with_valid_times(judged: Sequence[Judged], rounds: Sequence[R]) -> list[R]:
         )
 
     return [*map(valid, rounds)]
+
+
+def _left_out(judged: Sequence[Judged], rounds: Sequence[Round]) -> set[int]:
+    """Return the attempts whose logins do not count. A repeat may itself be untimed, so the verdicts decide."""
+    about_logins = [each for each in map(ruling, judged) if each.checker in LOGINS or LOGIN in each.paths]
+    if not (about_logins and any(each.settings.get("retimes") for each in rounds)):
+        return superseded(rounds)
+    spoilt = {each.number for each in rounds if "own_trouble" in each.settings}
+    return spoilt | {int(number) for each in about_logins for number in each.not_counted}
