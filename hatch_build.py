@@ -28,7 +28,7 @@ IN_WHEELS = {
 
 
 class Additions(BuildHookInterface):
-    """Add what a wheel has in other places than the checkout, and the commit for `chaosblink/version.py`."""
+    """Add what a wheel has in other places than the checkout, and the commit for `chaosblink/system/version.py`."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """Add to `build_data` what hatchling shall include; it calls this before it collects the files."""
@@ -37,7 +37,7 @@ class Additions(BuildHookInterface):
         if self.target_name == "wheel":
             build_data["force_include"] |= IN_WHEELS
         # by its path: the build's environment lacks the library's dependencies
-        commit = runpy.run_path(str(Path(self.root, "chaosblink", "version.py")))["commit"]()
+        commit = runpy.run_path(str(Path(self.root, "chaosblink/system/version.py")))["commit"]()
         self._folder = tempfile.TemporaryDirectory()  # removed with this object
         file = Path(self._folder.name, "commit.txt")
         file.write_text(commit + "\n")

@@ -12,9 +12,9 @@ from typing import Any
 
 import pluggy
 
-from chaosblink.ownership import give_back_at_exit
-from chaosblink.pip_settings import pip_settings
-from chaosblink.terminal import ENCODING
+from chaosblink.system.ownership import give_back_at_exit
+from chaosblink.system.pip_settings import pip_settings
+from chaosblink.system.terminal import ENCODING
 
 OLDEST_PYTHON = (3, 11)
 if sys.version_info < OLDEST_PYTHON:

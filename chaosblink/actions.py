@@ -9,8 +9,8 @@ import logging
 from typing import Any
 
 from chaosblink.activities import breaking, failing, inject_fault, release
-from chaosblink.arguments import add_activities, convert_calls
-from chaosblink.injection import _lapses, timed
+from chaosblink.injection import ended_early, timed
+from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.staged import Staging, carry_through
@@ -178,7 +178,7 @@ def revert(victim: str = "") -> list[str]:
     With `victim`, undo only faults injected with the same selector.
     """
     with failing():
-        _lapses.record(target := open_target(), victim)
+        ended_early.record(target := open_target(), victim)
         done = rollback(target, victim)
     if not victim:
         release()

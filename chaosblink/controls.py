@@ -16,13 +16,15 @@ from chaoslib.control import get_controls
 from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
-from chaosblink import arguments, components, methods
-from chaosblink.environment import SECRETS
+from chaosblink import components
+from chaosblink.experiments import methods
 from chaosblink.history import NOTHING_DONE
+from chaosblink.injection import arguments
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
 from chaosblink.platforms import PlatformError, in_cluster, open_target
 from chaosblink.platforms.holding import holding
+from chaosblink.system.environment import SECRETS
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")

@@ -13,7 +13,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
-from chaosblink.redaction import without_known
+from chaosblink.system.redaction import without_known
 
 Outcome = Literal["ok", "fail", "unknown"]
 

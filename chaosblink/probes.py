@@ -13,18 +13,20 @@ from pathlib import Path
 
 from chaoslib.exceptions import ActivityFailed
 
-from chaosblink import _traits, components, text_files
+from chaosblink import components
 from chaosblink.activities import detects_in_s, failing
-from chaosblink.arguments import add_activities, convert_calls
 from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import Logins
 from chaosblink.components.server import Redundancy
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import HOLD
 from chaosblink.injection import driver, journal
+from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.journal import GO, ROUND, awaited, mark
 from chaosblink.instances import ENDPOINT
 from chaosblink.platforms import Target, open_target
+from chaosblink.recording import traits
+from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
@@ -150,7 +152,7 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
     opened = map(journal.load, journal.open_faults(_target()))
-    entries = [entry for entry in opened if _traits.holds_down(entry.fault, entry.arguments)]
+    entries = [entry for entry in opened if traits.holds_down(entry.fault, entry.arguments)]
     dead, asked = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
 
     def announced() -> bool:

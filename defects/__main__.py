@@ -16,8 +16,8 @@ import click
 from chaosblink.cli.options import clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.verdicts import TIMING_REPEATS
-from chaosblink.locations import ROOT
-from chaosblink.ownership import give_back_at_exit
+from chaosblink.system.locations import ROOT
+from chaosblink.system.ownership import give_back_at_exit
 from defects import catalog, planting
 
 

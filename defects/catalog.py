@@ -10,9 +10,9 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from chaosblink import scalars, yaml_files
 from chaosblink.instances import PlatformError
-from chaosblink.locations import ROOT
+from chaosblink.system import scalars, yaml_files
+from chaosblink.system.locations import ROOT
 
 FOLDER = ROOT / "defects"
 Text = Annotated[str, msgspec.Meta(min_length=1)]

@@ -14,9 +14,9 @@ import click
 from chaosblink.cli.options import clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.recorded_run import RUN, SHARDS, Run, read_run
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
-from chaosblink.locations import RUNS
+from chaosblink.recording.recorded_run import RUN, SHARDS, Run, read_run
+from chaosblink.system.locations import RUNS
 from defects.planting import PLANTED
 
 CONFIDENCE = 0.95

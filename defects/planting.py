@@ -19,12 +19,12 @@ from xml.etree import ElementTree
 
 from blinkchamber.local.bring_up import down
 from blinkchamber.local.target import state_of
-from chaosblink.environment import for_tools
-from chaosblink.interrupts import undisturbed
 from chaosblink.judgement import verdicts
-from chaosblink.locations import ROOT
-from chaosblink.ownership import usual_umask
-from chaosblink.version import commit
+from chaosblink.system.environment import for_tools
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.locations import ROOT
+from chaosblink.system.ownership import usual_umask
+from chaosblink.system.version import commit
 from defects.catalog import Defect, Patch, patched
 
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")

@@ -1,6 +1,6 @@
 title: A frozen server is never thawed
 patches:
-  - {file: chaosblink/faults/_nearby.py, old: "self.thawing()()", new: pass}
+  - {file: chaosblink/faults/local_verbs.py, old: "self.thawing()()", new: pass}
   - {file: chaosblink/injection/driver.py, old: HEAL_S = 30.0, new: HEAL_S = 3.0} # only saves time
 experiment: vault-leader-freeze
 wait_s: 5

@@ -1,7 +1,7 @@
 title: The kill never takes effect
 patches:
-  - {file: chaosblink/faults/_nearby.py, old: "send(handles, signal.SIGKILL)", new: "send(handles, signal.SIGCONT)"}
-  - {file: chaosblink/faults/_nearby.py, old: self.kill_newborn(), new: pass}
+  - {file: chaosblink/faults/local_verbs.py, old: "send(handles, signal.SIGKILL)", new: "send(handles, signal.SIGCONT)"}
+  - {file: chaosblink/faults/local_verbs.py, old: self.kill_newborn(), new: pass}
 experiment: redis-replica-kill
 breaks: fault-bites
 verdict: unknown

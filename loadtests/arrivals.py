@@ -12,8 +12,8 @@ from gevent.pool import Pool
 from identity_user import IdentityUser
 from locust import User, task
 
-from chaosblink.companions.companion import take_precedence
 from chaosblink.history import ARRIVALS, Arrival, ArrivalOutcome, Event, write_lines
+from chaosblink.system.child_process import take_precedence
 
 RETRY_AFTER_S = 1.0
 """The mean pause before a person tries again."""

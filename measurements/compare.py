@@ -19,10 +19,10 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.recorded_run import check_folder, read_run
-from chaosblink.locations import ROOT
 from chaosblink.observer.machine import busy_s
+from chaosblink.recording.recorded_run import check_folder, read_run
 from chaosblink.report import highest_load
+from chaosblink.system.locations import ROOT
 
 KILL, HAND_OVER = "postgresql-primary-kill", "postgresql-switchover"
 SETTINGS = "--set rates.pace=4 --set vault.product=openbao"

@@ -17,7 +17,7 @@ from chaosblink.cli.options import clear_errors
 from chaosblink.history import read_events
 from chaosblink.observer.spec import Processes
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.terminal import aligned
+from chaosblink.system.terminal import aligned
 
 CLIENTS = "the run and its clients"
 EXPERIMENT = "postgresql-primary-kill"

@@ -14,7 +14,7 @@ import click
 
 from chaosblink.history import ARRIVALS, read_requests
 from chaosblink.judgement.checkers.rounds import LOAD
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
 
 
 def multiply(file: Path, times: int) -> int:

@@ -12,23 +12,23 @@ from statistics import median
 
 import click
 
-from chaosblink import text_files, yaml_files
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
-from chaosblink.judgement._impact.downtime import downtimes
-from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, UNKNOWN, Judged, word_of
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
+from chaosblink.judgement.impact.downtime import downtimes
+from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, UNKNOWN, Judged, word_of
 from chaosblink.judgement.verdicts import judge, read_verdicts
-from chaosblink.locations import EXPERIMENTS, ROOT
-from chaosblink.report import answers
-from chaosblink.report._cells.answer import AFTER, NOT_MEASURED, Answer
-from chaosblink.report._judged_run import with_promises
+from chaosblink.recording.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
+from chaosblink.report.cells.answer import AFTER, NOT_MEASURED, Answer
 from chaosblink.report.conditions import text
 from chaosblink.report.figures import ExperimentFigures, measure_run
+from chaosblink.report.judged_run import with_promises
+from chaosblink.report.overview import answers
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import Row
+from chaosblink.system import text_files, yaml_files
+from chaosblink.system.locations import EXPERIMENTS, ROOT
 
 PAGE = ROOT / "docs" / "results.md"
 BROKEN, INTERRUPTED, NOT_JUDGED, LATE, KEPT = OUTCOMES = "broken", "interrupted", "not judged", "not timed", "kept"

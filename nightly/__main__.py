@@ -14,15 +14,15 @@ from typing import Any
 import click
 
 from blinkchamber.cli.options import values_options
-from chaosblink import subject, terminal, text_files
 from chaosblink.cli.options import clear_errors_of
-from chaosblink.digests import slow_digest
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
-from chaosblink.locations import ROOT
-from chaosblink.ownership import give_back_at_exit
-from chaosblink.report import known
+from chaosblink.judgement.deciding import known
 from chaosblink.runs.rates import MOST_LOAD
+from chaosblink.system import subject, terminal, text_files
+from chaosblink.system.digests import slow_digest
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.locations import ROOT
+from chaosblink.system.ownership import give_back_at_exit
 from nightly import baselines, nights, page, parts, results, steps
 from nightly.nights import Night
 from nightly.parts import PARTS, Experiments, Part, Size, Step

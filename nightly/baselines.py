@@ -10,10 +10,10 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.instances import PlatformError
-from chaosblink.locations import RUNS
-from chaosblink.report.earlier import snapshot_of
+from chaosblink.publish.earlier import snapshot_of
 from chaosblink.signoff import files, signature
 from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
+from chaosblink.system.locations import RUNS
 from nightly import nights
 from nightly.nights import REPORT, RESULT, Night
 from nightly.parts import PARTS, Experiments

@@ -15,11 +15,11 @@ from typing import TypeVar
 
 import msgspec
 
-from chaosblink import text_files, version
-from chaosblink.digests import slow_digest
 from chaosblink.instances import PlatformError
-from chaosblink.locations import RUNS
 from chaosblink.signoff.signature import check_unsigned, is_signed
+from chaosblink.system import text_files, version
+from chaosblink.system.digests import slow_digest
+from chaosblink.system.locations import RUNS
 from nightly.parts import Size
 
 T = TypeVar("T")

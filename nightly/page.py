@@ -7,11 +7,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from blinkchamber.promised import on_stand_in
-from chaosblink import text_files
-from chaosblink.judgement.recorded_run import RUN, read_object
-from chaosblink.report.publish import write_page
+from chaosblink.publish.outputs import write_page
+from chaosblink.recording.recorded_run import RUN, read_object
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import SYMBOLS, counted
+from chaosblink.system import text_files
 from nightly import nights, rules
 from nightly.nights import Night
 from nightly.parts import PARTS, PLATFORM, QUESTIONS, Experiments

@@ -13,11 +13,11 @@ from math import ceil
 
 import click
 
-from chaosblink import limits
+from chaosblink.experiments import experiment
+from chaosblink.experiments.experiment import DEFAULT, Experiment
 from chaosblink.instances import PlatformError
-from chaosblink.runs import experiment
-from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.rates import QUARTER, USUAL_LOAD
+from chaosblink.system import limits
 from nightly import shards
 
 PLATFORM, SUITE = "platform", "suite"

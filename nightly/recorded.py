@@ -10,11 +10,13 @@ from pathlib import Path
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.recorded_run import Run, _facts, read_run
-from chaosblink.report import conditions, signing, summary
-from chaosblink.report._overview.view import cell
-from chaosblink.report.combining import SUITES
-from chaosblink.report.earlier import snapshot_of
+from chaosblink.publish import signing
+from chaosblink.publish.combining import SUITES
+from chaosblink.publish.earlier import snapshot_of
+from chaosblink.recording.recorded_run import Run, _facts, read_run
+from chaosblink.report import conditions
+from chaosblink.report.overview import summary
+from chaosblink.report.overview.view import cell
 from chaosblink.report.verdict_view import read_rows
 from chaosblink.runs.run_folder import SECRET
 from chaosblink.signoff.snapshot import GENERATED_VALUES

@@ -11,15 +11,16 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._impact.rulings import FAIL, key, word_of
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.recorded_run import RUN
-from chaosblink.report import comparison_view, highest_load, summary
-from chaosblink.report._night import evidence_of
-from chaosblink.report.combining import SUITES
-from chaosblink.report.outcome import Outcome, decide
+from chaosblink.judgement.deciding.outcome import Outcome, decide
+from chaosblink.judgement.impact.rulings import FAIL, key, word_of
+from chaosblink.publish.combining import SUITES
+from chaosblink.publish.night import evidence_of
+from chaosblink.recording.recorded_run import RUN
+from chaosblink.report import comparison_view, highest_load
+from chaosblink.report.overview import summary
 from chaosblink.report.verdict_view import WORDS, Row, sentence
-from chaosblink.signoff import _gate, comparison
+from chaosblink.signoff import comparison, gate
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly import baselines, nights, recorded, rules, steps
 from nightly.nights import REPORT, Night
@@ -250,7 +251,7 @@ def _compare(night: Night, part: Part, result: Result) -> None:
 def _compare_figures(night: Night, last: Night, part: Experiments, result: Result) -> None:
     old, new = (baselines.figures(each, part.name) for each in (last, night))
     known = decide(night.folder / part.name / REPORT).let_pass
-    compared = _gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
+    compared = gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
     if worse := [each.key for each in compared.of(comparison.WORSE)]:
         rule, why = Rule.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from functools import cache
 from itertools import chain
 
+from chaosblink.experiments.experiment import Experiment
 from chaosblink.judgement import promises
-from chaosblink.runs.experiment import Experiment
 
 UNKNOWN_S = 120
 """Seconds that are assumed for a round whose file does not say."""

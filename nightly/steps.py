@@ -16,10 +16,10 @@ from pathlib import Path
 from blinkchamber import creator
 from blinkchamber.local.target import state_of
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import postponed, undisturbed
-from chaosblink.judgement.recorded_run import RUN
-from chaosblink.locations import ROOT, RUNS
-from chaosblink.report.outcome import NOT_POSSIBLE
+from chaosblink.judgement.deciding.outcome import NOT_POSSIBLE
+from chaosblink.recording.recorded_run import RUN
+from chaosblink.system.interrupts import postponed, undisturbed
+from chaosblink.system.locations import ROOT, RUNS
 from chaosblink.waiting import Timeout, until
 from nightly import nights
 from nightly.parts import CHAOSBLINK, NAME, Experiments, Part, Search, Step

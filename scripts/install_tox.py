@@ -55,7 +55,7 @@ def main(folder: Path) -> None:
     if sys.version_info < OLDEST_PYTHON:
         refuse("this needs Python 3.11 or later: name one with `make PYTHON=python3.11`, or use `make chaos-container`")
     sys.path.insert(0, str(ROOT))
-    from chaosblink.pip_settings import for_pip
+    from chaosblink.system.pip_settings import for_pip
 
     if folder.is_file() and folder.read_text().startswith(".tox/"):  # left by the user's own tox, for editors
         folder.unlink()

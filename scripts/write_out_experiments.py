@@ -11,10 +11,10 @@ from typing import Any
 
 import yaml
 
-from chaosblink import methods
 from chaosblink.cli.showing import _UNDO
+from chaosblink.experiments import methods
 from chaosblink.judgement import kinds
-from chaosblink.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS
 
 HEADING = "# The rest is written out from"
 NOTE = """methods/{method}.yaml for BlinkChamber. Other platforms get their own timeouts.

@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from chaosblink import components, scalars
+from chaosblink import components
+from chaosblink.experiments import plan
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import JUDGING, Options
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.pytest_plugin import SHARED, UNDER_WAY
-from chaosblink.runs import plan
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import JUDGING, Options
+from chaosblink.system import scalars
 from chaosblink.waiting import Timeout
 
 if TYPE_CHECKING:
@@ -226,7 +227,7 @@ def _opened(config: pytest.Config) -> Target:
 
 
 def _chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
-    from chaosblink.runs import resolver  # no worker of a conformance run needs its imports
+    from chaosblink.experiments import resolver  # no worker of a conformance run needs its imports
 
     return resolver.choose(options, complain=complain).experiments
 

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from blinkchamber.runs import _forms_watch, cache_watch
+from blinkchamber.runs import cache_watch, forms_watch
 from chaosblink.judgement import promises
 
 if TYPE_CHECKING:
     from chaosblink.runs.run import Session
 
-_ONLY_ON_ZITADEL = (cache_watch.PROMISE, _forms_watch.PROMISE)
+_ONLY_ON_ZITADEL = (cache_watch.PROMISE, forms_watch.PROMISE)
 _ABOUT_PEOPLE = [promise.id for promise in promises.load() if promise.checker == "people"]
 PAIRS = sorted(((name, promise.id) for promise in promises.load() for name in promise.experiments), key=itemgetter(0))
 

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import redaction
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.terminal import ENCODING
+from chaosblink.system import redaction
+from chaosblink.system.terminal import ENCODING
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 

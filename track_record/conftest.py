@@ -15,7 +15,7 @@ import pytest
 from blinkchamber.local import bring_up
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
+from chaosblink.system.interrupts import undisturbed
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 from track_record.trial import Trial

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.report import summary
+from chaosblink.report.overview import summary
 from tests.support.servers import patroni_servers
 
 pytestmark = pytest.mark.skipif(

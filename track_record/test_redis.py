@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.conformance.scratch import Process
-from chaosblink.environment import minimal
 from chaosblink.instances import Instance
+from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
 from track_record.trial import WITHIN_S, Trial, watch
 

@@ -15,7 +15,6 @@ from chaosblink import components, faults
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.clients.workload import DEADLINE
-from chaosblink.companions.companion import Companion
 from chaosblink.faults.effect import snapshot
 from chaosblink.history import Event, read_operations, write_lines
 from chaosblink.instances import Instance
@@ -25,6 +24,7 @@ from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.redis.link import RedisRoute
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 90.0

@@ -10,7 +10,7 @@ from typing import Any
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 DATA = ("LICENSE", "experiments/methods", "loadtests", "platform/kubernetes")
-"""The paths in a checkout that a package has below `chaosblink/data` (locations.py)."""
+"""The paths in a checkout that a package has below `chaosblink/data` (system/locations.py)."""
 
 
 class Additions(BuildHookInterface):
@@ -23,6 +23,6 @@ class Additions(BuildHookInterface):
             return
         self._folder = tempfile.TemporaryDirectory()  # removed with this object
         commit = Path(self._folder.name, "commit.txt")
-        commit.write_text(runpy.run_path(str(package / "version.py"))["commit"]() + "\n")
+        commit.write_text(runpy.run_path(str(package / "system" / "version.py"))["commit"]() + "\n")
         build_data["force_include"] |= {str(package.parent / path): f"data/{path}" for path in DATA}
         build_data["force_include"][str(commit)] = "commit.txt"

@@ -7,21 +7,30 @@ from pathlib import Path
 
 import click
 
-from chaosblink import __version__, environment, terminal
-from chaosblink.cli import _conformance, _watch, cluster_commands, completion, run_commands, showing, signoff_commands
+from chaosblink import __version__
+from chaosblink.cli import (
+    cluster_commands,
+    completion,
+    conformance_command,
+    run_commands,
+    showing,
+    signoff_commands,
+    watch_command,
+)
 from chaosblink.cli.help_page import ByTask, Tasks
-from chaosblink.locations import ROOT, RUNS
-from chaosblink.ownership import give_back_at_exit
-from chaosblink.version import UNKNOWN, commit
+from chaosblink.system import environment, terminal
+from chaosblink.system.locations import ROOT, RUNS
+from chaosblink.system.ownership import give_back_at_exit
+from chaosblink.system.version import UNKNOWN, commit
 
 TASKS: Tasks = {
     "Test your servers": {
         cluster_commands.describe: "Print a first file for --platform.",
-        _conformance.conformance: "Say whether your servers are ready to fail over.",
+        conformance_command.conformance: "Say whether your servers are ready to fail over.",
         cluster_commands.check: "Try a file for --platform without a fault.",
         showing.show: "Print an experiment's steps and promises.",
         run_commands.run: "Inject faults under load and write the report.",
-        _watch.watch: "Run your own upgrade under load and write the report.",
+        watch_command.watch: "Run your own upgrade under load and write the report.",
         run_commands.rollback: "Undo every fault that a run left behind.",
     },
     "Decide on a release": {

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import click
 
-from chaosblink import _traits
-from chaosblink.cli._conformance import FROM
+from chaosblink.cli.conformance_command import FROM
 from chaosblink.cli.options import name_option, platform_option, progress
 from chaosblink.platforms import CONTEXT, NAME_A_FILE, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
+from chaosblink.recording import traits
 
 
 class _Rights(click.Choice):
@@ -24,7 +24,7 @@ class _Rights(click.Choice):
 
     @cached_property
     def choices(self) -> tuple[str, ...]:  # type: ignore[override]
-        return tuple(sorted(set(_traits.rights().values())))
+        return tuple(sorted(set(traits.rights().values())))
 
 
 @click.command()
@@ -48,14 +48,14 @@ def describe(
     """
     where = {key: value for key, value in (("engine", engine), ("ssh", ssh)) if value}
     if address:
-        from chaosblink.platforms.hosts import _from_address
+        from chaosblink.discovery import from_address
 
         if project or containers or where:
             raise PlatformError("--from finds the servers by itself; leave out the options for containers")
-        click.echo(_from_address.described(address))
+        click.echo(from_address.described(address))
         return
     if project or containers:
-        from chaosblink.platforms.hosts import inventory
+        from chaosblink.discovery import containers as inventory
 
         click.echo(inventory.described(project, containers, where))
         return
@@ -64,8 +64,8 @@ def describe(
 
         click.echo(finding.described(where))
         return
+    from chaosblink.discovery.pods import described
     from chaosblink.platforms.kubernetes.api import connect
-    from chaosblink.platforms.kubernetes.inventory import described
 
     click.echo(described(connect(name)))
 
@@ -111,7 +111,7 @@ def allow(name: str, image: str, file: Path | None, yes: bool, pull_secret: str,
     """
     if not file:
         raise PlatformError(NAME_A_FILE)
-    from chaosblink.platforms import platform_file
+    from chaosblink.platforms.file import platform_file
     from chaosblink.platforms.kubernetes import described_rights
     from chaosblink.platforms.kubernetes.api import connect
 

@@ -23,7 +23,7 @@ def script(command: click.Command, shell: str) -> str:
 
 def experiments(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return all experiments."""
-    from chaosblink.runs import experiment
+    from chaosblink.experiments import experiment
 
     return matching(list(experiment.known()), begun)
 

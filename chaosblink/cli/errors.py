@@ -20,14 +20,15 @@ from typing import Any, NoReturn
 
 import click
 
-from chaosblink import __version__, redaction, terminal
+from chaosblink import __version__
 from chaosblink.cli.options import BAD_INPUT, clear_errors
 from chaosblink.instances import PlatformError
-from chaosblink.locations import RUNS
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.state import nearest, state_root
-from chaosblink.text_files import FULL, REMEDIES, unwritten
-from chaosblink.version import commit
+from chaosblink.system import redaction, terminal
+from chaosblink.system.locations import RUNS
+from chaosblink.system.state import nearest, state_root
+from chaosblink.system.text_files import FULL, REMEDIES, unwritten
+from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout
 
 SILENT = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}

@@ -7,8 +7,9 @@ from contextlib import suppress
 
 import click
 
+from chaosblink.discovery import containers as inventory
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.hosts import engine, inventory
+from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.kubernetes import kubeconfig
 
 BY_HAND = "machines over ssh and processes on this machine need --from ADDRESS (docs/guides/your-servers.md)"

@@ -10,8 +10,8 @@ from typing import Any
 import click
 import cloup
 
-from chaosblink import plugins
 from chaosblink.cli.errors import CommandLine
+from chaosblink.system import plugins
 
 Tasks = Mapping[str, Mapping[click.Command, str]]
 """Commands by task, each with its line, which fits a terminal of 80 columns."""

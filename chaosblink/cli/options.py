@@ -13,9 +13,9 @@ from typing import Any
 
 import click
 
-from chaosblink import scalars, subject
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
-from chaosblink.terminal import VERBOSE
+from chaosblink.system import scalars, subject
+from chaosblink.system.terminal import VERBOSE
 
 BAD_INPUT = 2
 ECHO_S = 2.0
@@ -152,11 +152,11 @@ platform_option = click.option(
 
 def _write_result(context: click.Context, _option: click.Parameter, file: Path | None) -> None:
     if file and not context.resilient_parsing:
-        from chaosblink.report import _result
+        from chaosblink.publish import result
         from chaosblink.runs import for_pytest, run_folder
 
         for_pytest.end_with_it()
-        _result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder._FIRST_RUN))
+        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder._FIRST_RUN))
 
 
 result_option = click.option(

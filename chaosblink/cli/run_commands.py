@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from chaosblink import text_files
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
 from chaosblink.cli.options import (
@@ -27,11 +26,12 @@ from chaosblink.cli.options import (
     verbose_option,
 )
 from chaosblink.cli.signoff_commands import FOLDER, earlier_options
+from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.runs.options import Options
+from chaosblink.system import text_files
 
 if TYPE_CHECKING:
-    from chaosblink.report.earlier import Earlier
+    from chaosblink.publish.earlier import Earlier
 
 NO_VARIABLES = "--var and --var-file need a local platform or --platform: write the values into the experiment's file"
 _GATE_ROUNDS = 6
@@ -119,7 +119,7 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
 def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     """Return the options of `run` and its earlier runs. Read the promises too, so that a mistake shows early."""
     from chaosblink.judgement import promises
-    from chaosblink.report.earlier import Earlier
+    from chaosblink.publish.earlier import Earlier
 
     promises.load()
     if choices["find_load"] and _is_given("result"):
@@ -148,7 +148,7 @@ def _is_given(option: str) -> bool:
 
 def installed_table() -> str:
     """Return the table of `run --list` without a platform file."""
-    from chaosblink.runs import experiment, resolver
+    from chaosblink.experiments import experiment, resolver
 
     complain = partial(click.echo, err=True)
     return experiment.table(complain, resolver.offered(complain=complain).experiments)
@@ -156,7 +156,8 @@ def installed_table() -> str:
 
 def _run_in_place(target: Target, listing: bool, choices: dict[str, Any]) -> int:
     """List or run the installed experiments on a target that another package's place has opened."""
-    from chaosblink.runs import resolver, run_folder
+    from chaosblink.experiments import resolver
+    from chaosblink.runs import run_folder
     from chaosblink.runs.run import check_options, on
 
     if listing:
@@ -202,11 +203,11 @@ def report(
     Lost data still counts then, and `sign` needs waivers for what the run's own promises found.
     The exit code is that of the run, or 2 when the folder has no run.
     """
+    from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.promises import ask
-    from chaosblink.judgement.recorded_run import check_folder
-    from chaosblink.report.earlier import Earlier, check_distinct
-    from chaosblink.report.outcome import decide
-    from chaosblink.report.publish import print_table, publish
+    from chaosblink.publish.earlier import Earlier, check_distinct
+    from chaosblink.publish.outputs import print_table, publish
+    from chaosblink.recording.recorded_run import check_folder
 
     check_folder(run)
     check_distinct(baseline, run)
@@ -221,7 +222,7 @@ def report(
 
 def folder_for_report(run: Path) -> Path:
     """Return the run's folder, or a copy if it must not be changed, and say so."""
-    from chaosblink.report.publish import writable
+    from chaosblink.publish.outputs import writable
     from chaosblink.signoff.signature import _sealed
 
     if (place := writable(run)) != run:
@@ -260,15 +261,16 @@ def combine(
     Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
     The exit code is that of one such run, or 2 when the runs do not fit.
     """
-    from chaosblink.report import circumstances, combining, known
-    from chaosblink.report.earlier import Earlier
-    from chaosblink.report.outcome import decide
-    from chaosblink.report.publish import print_table, publish
+    from chaosblink.judgement.deciding import circumstances, known
+    from chaosblink.judgement.deciding.outcome import decide
+    from chaosblink.publish import combining
+    from chaosblink.publish.earlier import Earlier
+    from chaosblink.publish.outputs import print_table, publish
 
     if session and into:
-        from chaosblink.runs import _test_session
+        from chaosblink.runs import pytest_session
 
-        click.echo(json.dumps(_test_session.conclude(list(folders), json.load(sys.stdin), into)))
+        click.echo(json.dumps(pytest_session.conclude(list(folders), json.load(sys.stdin), into)))
         return
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")

@@ -10,12 +10,12 @@ import click
 
 from chaosblink.cli import completion
 from chaosblink.cli.options import platform_option
-from chaosblink.runs.options import Options
+from chaosblink.experiments.options import Options
 
 if TYPE_CHECKING:
+    from chaosblink.experiments.experiment import Experiment
     from chaosblink.judgement.promises import Promise
-    from chaosblink.platforms.platform_file import Parts
-    from chaosblink.runs.experiment import Experiment
+    from chaosblink.platforms.file.platform_file import Parts
 
 _ORDER = ("title", "description", "tags", "configuration", "steady-state-hypothesis", "method", "rollbacks")
 _UNDO = {
@@ -36,9 +36,9 @@ def show(experiment: str, file: Path | None) -> None:
     """
     import yaml
 
+    from chaosblink.experiments import resolver
     from chaosblink.instances import refuse
-    from chaosblink.platforms import platform_file
-    from chaosblink.runs import resolver
+    from chaosblink.platforms.file import platform_file
 
     parts = platform_file.read(file) if file else None
     resolved = resolver.choose(Options((experiment,)), parts)
@@ -60,9 +60,9 @@ def _plain(chosen: Experiment) -> dict[str, Any]:
 
 
 def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
+    from chaosblink.experiments import for_platform
+    from chaosblink.experiments.methods import Description
     from chaosblink.judgement import promises
-    from chaosblink.methods import Description
-    from chaosblink.runs import for_platform
 
     if parts is None:
         every, place = promises.load(), "local"
@@ -78,6 +78,6 @@ def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
 @click.command()
 def schema() -> None:
     """Print the JSON Schema of a file for --platform, so that your editor can check and complete it."""
-    from chaosblink.platforms import _editor_schema
+    from chaosblink.platforms.file import editor_schema
 
-    click.echo(json.dumps(_editor_schema.build(), indent=2))
+    click.echo(json.dumps(editor_schema.build(), indent=2))

@@ -15,8 +15,8 @@ import click
 
 from chaosblink.cli.options import clear_errors_of, verbose_option
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._releases import rate_in
-from chaosblink.terminal import is_verbose
+from chaosblink.recording.releases import rate_in
+from chaosblink.system.terminal import is_verbose
 
 if TYPE_CHECKING:
     from chaosblink.signoff.signature import Decision, Scope, Statement
@@ -66,10 +66,10 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
 
     Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
-    from chaosblink.judgement import inventory
+    from chaosblink.publish.earlier import check_distinct, snapshot_of
+    from chaosblink.recording import inventory
     from chaosblink.report import highest_load
     from chaosblink.report.comparison_view import doubt, lines
-    from chaosblink.report.earlier import check_distinct, snapshot_of
     from chaosblink.signoff import comparison
 
     if highest_load.is_in(old) or highest_load.is_in(new):
@@ -120,7 +120,8 @@ def sign(
     Each promise that was broken, not judged or not timed needs a waiver.
     Later runs are compared with this one if git's allowed signers have your key.
     """
-    from chaosblink.report import _night, signing, summary
+    from chaosblink.publish import night, signing
+    from chaosblink.report.overview import summary
     from chaosblink.signoff import keys, signature
 
     key = key or keys.usual_key()
@@ -129,7 +130,7 @@ def sign(
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
     is_night = signature._is_night(run)
-    decision = (_night.sign if is_night else signing.sign)(run, decision, key)
+    decision = (night.sign if is_night else signing.sign)(run, decision, key)
     if not is_night and (compared := summary.read(run).comparison):
         _print(compared)
     _print(*_few(_waivers(decision), "waivers"), *_scope(decision.scope))
@@ -239,7 +240,7 @@ def _with_recorded(scope: Scope, run: Path) -> Scope:
     """Add what the signature of an earlier release lacks, from its unchanged run."""
     if scope.tool and scope.tested:
         return scope
-    from chaosblink.report.signing import completed
+    from chaosblink.publish.signing import completed
 
     recorded = completed(scope, run)
     if scope.experiments and not scope.tool:
@@ -265,7 +266,7 @@ def _few(lines: Iterable[str], what: str, most: int = _LISTED) -> list[str]:
 
 def _verified(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     """Return what `signature.checked` does, or end the command."""
-    from chaosblink.judgement.recorded_run import check_folder
+    from chaosblink.recording.recorded_run import check_folder
     from chaosblink.signoff import signature
     from chaosblink.signoff.snapshot import FIGURES
 
@@ -296,7 +297,7 @@ def _differences(differences: list[tuple[str, str]], absent: int) -> Iterator[st
 
 def _unmet(scope: Scope, subject: str | None, expected: tuple[str, ...], rounds: int | None) -> Iterator[str]:
     """Yield a line for each requirement that the signed run does not meet."""
-    from chaosblink.subject import matches
+    from chaosblink.system.subject import matches
 
     if subject and not matches(scope.subject, subject.strip()):
         yield f"OTHER SUBJECT: {subject} is required, but the signature names {scope.subject or 'none'}"
@@ -324,8 +325,8 @@ def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[
 
 def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[str]:
     """Return a line for each difference between the chart at hand and the one that was tested."""
-    from chaosblink.platforms._charts import identity
-    from chaosblink.platforms._charts.helm import Chart
+    from chaosblink.conformance.charts import identity
+    from chaosblink.conformance.charts.helm import Chart
 
     if not scope.chart:
         return ["OTHER CHART: the signature names none, because its run installed no chart"]

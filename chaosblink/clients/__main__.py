@@ -16,14 +16,14 @@ from pathlib import Path as File
 
 import uvloop
 
-from chaosblink.clients import _budget, stores
+from chaosblink.clients import budget, stores
+from chaosblink.clients.address_book import follow, update_instances
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import PatientProber, Prober, Recorder, watchdog
 from chaosblink.clients.spec import Spec, read_spec
-from chaosblink.companions.address_book import follow, update_instances
-from chaosblink.companions.companion import quieten, take_precedence, watch
 from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
+from chaosblink.system.child_process import quieten, take_precedence, watch
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""
@@ -40,7 +40,7 @@ async def run(spec: Spec) -> None:
     prefix = f"{time.monotonic_ns() // 1_000_000:x}"
     probers = [
         (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix, most_open)
-        for path, most_open in (_budget.fitted(spec, each) for each in spec.paths)
+        for path, most_open in (budget.fitted(spec, each) for each in spec.paths)
     ]
     chores = [asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _tell(recorder), follows)]
     # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.

@@ -19,14 +19,14 @@ from functools import partial
 from pathlib import Path
 
 from chaosblink.clients import stores
+from chaosblink.clients.address_book import follow, update_instances
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
 from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed
-from chaosblink.companions.address_book import follow, update_instances
-from chaosblink.companions.companion import watch
 from chaosblink.history import APPLICATIONS, UNANSWERED, UNUSED, Operation, Outcome, kind_of, store_of
 from chaosblink.instances import LIBRARIES, Service
+from chaosblink.system.child_process import watch
 
 EVERY_S = 0.25
 LONGEST_PAUSE_S = 1.0

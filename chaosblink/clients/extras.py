@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components._deployment import Abilities
+from chaosblink.components.deployment import Abilities
 from chaosblink.history import METRICS, Event, write_lines
 from chaosblink.instances import Services
 from chaosblink.platforms import Target

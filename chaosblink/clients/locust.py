@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 from chaosblink.clients import workload
-from chaosblink.environment import WORKER_PODS
 from chaosblink.instances import authority
-from chaosblink.limits import allowed_cores
-from chaosblink.locations import LOADTESTS
 from chaosblink.platforms import Target
+from chaosblink.system.environment import WORKER_PODS
+from chaosblink.system.limits import allowed_cores
+from chaosblink.system.locations import LOADTESTS
 
 USERS = 2
 """Concurrent users during chaos, unless a run chooses fewer. They only confirm the prober."""

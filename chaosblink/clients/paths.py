@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import ClassVar
 
-from chaosblink import plugins
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.store import Reader
 from chaosblink.history import FinalRead, Operation, store_of
+from chaosblink.system import plugins
 
 LOGIN_PATH = "login"
 

@@ -7,7 +7,7 @@ from dataclasses import KW_ONLY, asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
-from chaosblink.companions.address_book import current
+from chaosblink.clients.address_book import current
 from chaosblink.components.server import Known
 from chaosblink.history import PATIENT_KINDS, kind_of
 from chaosblink.instances import Instance, Service, Services, name_at

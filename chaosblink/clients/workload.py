@@ -6,12 +6,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink import components, scalars
+from chaosblink import components
 from chaosblink.clients import extras, stores
 from chaosblink.clients.paths import LOGIN_PATH, Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import CONFIRMED, DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE, kind_of, own_path, store_of
 from chaosblink.platforms import Target
+from chaosblink.system import scalars
 
 LOGIN = BYSTANDER = 200
 """Milliseconds between two logins, and between two operations of a path that is not under fault."""

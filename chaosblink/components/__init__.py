@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from chaosblink.components import other_servers
-from chaosblink.components._deployment import Abilities, Deployment
+from chaosblink.components.deployment import Abilities, Deployment
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.server import Server
 from chaosblink.instances import PlatformError
-from chaosblink.plugins import installed, load
+from chaosblink.system.plugins import installed, load
 
 LEADING = frozenset({"leader", "primary", "master"})
 """The names of the role that only one instance may have, or one of each set."""

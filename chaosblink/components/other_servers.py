@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cache
 from typing import Any, ClassVar
 
-from chaosblink.components._deployment import Abilities
+from chaosblink.components.deployment import Abilities
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Findings, Server

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from chaosblink.components import passwords
 from chaosblink.instances import ENDPOINT, Instance, one_line
-from chaosblink.judgement.rule_results import LOSS as LOSS
-from chaosblink.judgement.rule_results import SILENT as SILENT
-from chaosblink.judgement.rule_results import SUCCESSOR as SUCCESSOR
-from chaosblink.judgement.rule_results import TAKEOVER as TAKEOVER
-from chaosblink.judgement.rule_results import Step as Step
-from chaosblink.judgement.rule_results import Successor as Successor
+from chaosblink.recording.rule_results import LOSS as LOSS
+from chaosblink.recording.rule_results import SILENT as SILENT
+from chaosblink.recording.rule_results import SUCCESSOR as SUCCESSOR
+from chaosblink.recording.rule_results import TAKEOVER as TAKEOVER
+from chaosblink.recording.rule_results import Step as Step
+from chaosblink.recording.rule_results import Successor as Successor
 
 if TYPE_CHECKING:
     from chaosblink.components.questions import Answer

@@ -11,9 +11,9 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from chaosblink.components import passwords
-from chaosblink.components._deployment import Abilities, Deployment
-from chaosblink.components._disk import Disk
 from chaosblink.components.advice import Advice
+from chaosblink.components.deployment import Abilities, Deployment
+from chaosblink.components.disk import Disk
 from chaosblink.components.entry import Entry
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
@@ -23,9 +23,9 @@ from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
-    from chaosblink.judgement._size import Size
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
+    from chaosblink.judgement.size import Size
 
 CATCHES_UP_S = 10.0
 """A follower is in service if it lags behind its leader by no more than this."""

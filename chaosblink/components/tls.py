@@ -8,8 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from chaosblink.environment import CALLERS
 from chaosblink.instances import PlatformError
+from chaosblink.system.environment import CALLERS
 
 TRUSTED_CA = "CHAOSBLINK_TRUSTED_CA"
 """Environment variable: the CA's file if all servers use TLS, else empty. The process that opens a platform sets it,

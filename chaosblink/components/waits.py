@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
-from chaosblink._traits import Traits
+from chaosblink.recording.traits import Traits
 
 LEADER, WRITES, PROXY = "leader", "writes", "proxy"
 """The stages in which servers wait: until another one leads, it acknowledges a write, and new connections reach it."""

@@ -9,10 +9,10 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
-from chaosblink import plugins
-from chaosblink._traits import Card as Card
-from chaosblink._traits import Traits as Traits
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
+from chaosblink.recording.traits import Card as Card
+from chaosblink.recording.traits import Traits as Traits
+from chaosblink.system import plugins
 
 
 class Driver:

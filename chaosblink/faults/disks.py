@@ -9,16 +9,16 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from chaosblink._traits import Card, Traits
-from chaosblink.faults import _storage
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.faults import storage
 from chaosblink.faults.effect import Effect, Needs, Victim, pairs, whole_number
 from chaosblink.faults.kill import Kill
+from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.sidecar import Sidecar
+from chaosblink.faults.verbs import Left, Servers, Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import assigned, script
+from chaosblink.recording.traits import Card, Traits
 
 WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
 _CONSENT = "Some experiments fail or delay a server's disk writes with strace, as root, and may restart it."
@@ -78,26 +78,26 @@ class NoSpace(DiskFault):
         consent=_CONSENT,
         by_agents=True,
     )
-    script = assigned(trial=f"{_storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
+    script = assigned(trial=f"{storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
 
     def variables(self, _victim: Victim) -> dict[str, object]:
-        return {"calls": "", "injection": _storage.NO_SPACE}
+        return {"calls": "", "injection": storage.NO_SPACE}
 
-    def restore(self, effect: Effect) -> _storage.Undone:
+    def restore(self, effect: Effect) -> storage.Undone:
         """End the fault on this machine, and wait until the servers work. A supervisor starts one that was ended."""
         hit = pairs(self._target, effect.victims) if effect.t0 else []
         tracer = Sidecar(self._target, "disk_tracer.py")
         ended = {instance: int(time.time()) for _, instance in hit if tracer.running(instance)}
         self.revert(effect)
-        undone = _storage.Undone(time.monotonic_ns(), [])
+        undone = storage.Undone(time.monotonic_ns(), [])
         for victim, instance in hit:
             known = {"ended": ended.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
             states = [self._ask(instance, "recover 20", **known)]
             if states[0] in ("down", "stuck"):
                 Kill(self._target).revert(replace(effect, victims=[victim]))
                 states.append(self._ask(instance, "recover 10", **known).replace("down", "recovering"))
-            undone.notes.extend(_storage.notes(instance.name, states))
+            undone.notes.extend(storage.notes(instance.name, states))
         return undone
 
     def _ask(self, instance: Instance, command: str, **variables: object) -> str:
-        return _storage.ask(instance.component, self._target.processes(instance), command, **variables)
+        return storage.ask(instance.component, self._target.processes(instance), command, **variables)

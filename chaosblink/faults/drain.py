@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import contextlib
 
-from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.faults.pods import Departures, PodFault, snapshot
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Json, Missing
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.selectors import resolve
+from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
 WITHOUT = " without "

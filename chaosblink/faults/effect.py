@@ -7,8 +7,9 @@ from dataclasses import asdict, dataclass, field
 from enum import Enum, auto
 from typing import Any, Protocol
 
-from chaosblink.platforms import Instance, PlatformError, processes
+from chaosblink.platforms import Instance, PlatformError
 from chaosblink.platforms.interface import Breakable, Platform
+from chaosblink.system import processes
 
 
 class FaultError(PlatformError):

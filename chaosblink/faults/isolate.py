@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
-from chaosblink._traits import Card, Traits
-from chaosblink.components._deployment import Deployment
-from chaosblink.faults._nearby_network import ANSWER_S
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError
+from chaosblink.faults.local_network import ANSWER_S
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span
 from chaosblink.instances import Instance
+from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import Timeout, until
 
 FIRST_DROP_S = 10.0

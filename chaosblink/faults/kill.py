@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from chaosblink._traits import Card, Traits
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.recording.traits import Card, Traits
 
 BACK_OFF_S = 330.0
 """A kubelet waits for up to five minutes before it restarts a container that has died again."""

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from chaosblink._traits import Card, Traits
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span, reworded
 from chaosblink.faults.effect import Needs, whole_number
 from chaosblink.faults.isolate import _drop
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span, reworded
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.recording.traits import Card, Traits
 
 FIRST_DROP_S = 30.0
 """At a loss of 1 %, a server with 30 packets a second almost certainly loses one in this time."""

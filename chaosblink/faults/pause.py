@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from chaosblink._traits import Card, Traits
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span
 from chaosblink.faults.effect import Effect
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.recording.traits import Card, Traits
 
 
 class Pause(ServerFault):

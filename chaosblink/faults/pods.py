@@ -8,12 +8,12 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.selectors import resolve
+from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
 Workload = tuple[str, str, str]

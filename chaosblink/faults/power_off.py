@@ -6,12 +6,12 @@ import socket
 import time
 from typing import Any
 
-from chaosblink._traits import Traits
-from chaosblink.components._deployment import Deployment
-from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError, Needs
 from chaosblink.faults.isolate import FIRST_DROP_S, Isolate
+from chaosblink.faults.verbs import Left, Servers, Span
 from chaosblink.instances import Instance
+from chaosblink.recording.traits import Traits
 
 _SILENCE_S = 1.0
 """A kernel refuses a connection within a round trip, which takes less than this."""

@@ -5,11 +5,11 @@ from __future__ import annotations
 from functools import partial
 
 from chaosblink import components
-from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, Workload, delete, workloads
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.listing import workload as progress
+from chaosblink.recording.traits import Traits
 from chaosblink.waiting import Timeout, until
 
 ROLLED_OUT_S = 180.0

@@ -16,10 +16,11 @@ from pathlib import Path
 
 import psutil
 
-from chaosblink.environment import minimal
 from chaosblink.faults.effect import FaultError
-from chaosblink.platforms import Instance, processes
+from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
+from chaosblink.system import processes
+from chaosblink.system.environment import minimal
 
 READY_S = 20.0
 """Under load, every store writes to its disk many times within this time."""

@@ -10,17 +10,17 @@ from functools import partial
 from typing import Any
 
 from chaosblink import components
-from chaosblink._traits import Card, Traits
-from chaosblink.components._deployment import Deployment
-from chaosblink.faults._nearby_network import ANSWER_S
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span, reworded
+from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError, Needs, Victim, whole_number
 from chaosblink.faults.links import FIRST_DROP_S
+from chaosblink.faults.local_network import ANSWER_S
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span, reworded
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import script
+from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import until
 
 LONGEST_MS = 2000

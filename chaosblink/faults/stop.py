@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from chaosblink._traits import Traits
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left, Servers, Span
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.recording.traits import Traits
 
 
 class Stop(ServerFault):

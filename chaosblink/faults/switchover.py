@@ -7,11 +7,12 @@ import signal
 import time
 from typing import Any
 
-from chaosblink._traits import Traits
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.instances import Service
-from chaosblink.platforms import Target, processes
+from chaosblink.platforms import Target
 from chaosblink.platforms.interface import Breakable
+from chaosblink.recording.traits import Traits
+from chaosblink.system import processes
 
 SIGNAL = "SIGUSR1"
 """As a description's `hand_over`: the leader's main process hands over when it gets this signal."""

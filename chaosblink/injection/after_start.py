@@ -21,19 +21,19 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from chaosblink import environment
 from chaosblink.faults.effect import Victim
 from chaosblink.history import Event, write_lines
 from chaosblink.injection.journal import ROUND, TO_USER, Entry, mark
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms import Target
+from chaosblink.platforms.file.place_keys import _AFTER_START_INPUT, AFTER_START
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, last_words
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
-from chaosblink.platforms.place_keys import _AFTER_START_INPUT, AFTER_START
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.redaction import LEFT_OUT, SHORTEST
+from chaosblink.system import environment
+from chaosblink.system.redaction import LEFT_OUT, SHORTEST
 from chaosblink.waiting import Timeout, repeated, until
 
 WITHIN_S = 45.0

@@ -11,16 +11,17 @@ import tempfile
 import time
 from contextlib import suppress
 
-from chaosblink import components, environment, scalars
+from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.switchover import LeaderChange
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import ENDPOINT, Instance
+from chaosblink.platforms.file.place_keys import FAILOVER, FAILOVER_WITHIN
 from chaosblink.platforms.hosts.endpoint import only_leader
 from chaosblink.platforms.hosts.shell import last_words
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.platforms.place_keys import FAILOVER, FAILOVER_WITHIN
 from chaosblink.platforms.selectors import resolve
+from chaosblink.system import environment, scalars
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 300

@@ -6,13 +6,15 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from chaosblink import _traits, faults, text_files
+from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.journal import mark
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.interface import Platform
+from chaosblink.recording import traits
+from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 
@@ -61,8 +63,8 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
     try:
         fault = of(target, entry.fault, entry.arguments, entry.ttl)
         ended = None
-        if _traits.of(entry.fault).disk and hasattr(fault, "restore"):
-            from chaosblink.injection._prompting import prompted  # a guardian that sleeps needs no components
+        if traits.of(entry.fault).disk and hasattr(fault, "restore"):
+            from chaosblink.injection.prompting import prompted  # a guardian that sleeps needs no components
 
             with prompted(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
                 ended, notes[:] = fault.restore(entry.effect())

@@ -20,12 +20,12 @@ from types import SimpleNamespace
 
 import filelock
 
-from chaosblink import terminal
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import end_hold, undo, undo_all
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.interface import Platform
+from chaosblink.system import terminal
 from chaosblink.waiting import Timeout, until
 
 PROGRAM: tuple[str, ...] = (sys.executable, "-P", "-m", "chaosblink.injection.guardian")

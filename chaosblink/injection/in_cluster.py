@@ -12,21 +12,22 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
-from chaosblink import _traits, faults
-from chaosblink.components._deployment import Abilities
-from chaosblink.faults import _storage
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left
+from chaosblink import faults
+from chaosblink.components.deployment import Abilities
+from chaosblink.faults import storage
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
+from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
+from chaosblink.faults.verbs import Left
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, keep_contact
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.selectors import resolve
+from chaosblink.recording import traits
 from chaosblink.waiting import until
 
 GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
@@ -41,7 +42,7 @@ class AgentFault:
 
     def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
-        if name not in (supported := _traits.of_agents()):
+        if name not in (supported := traits.of_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
         self._fault = faults.of(self._name, target, **arguments)  # rejects what the agents would reject
 
@@ -80,19 +81,19 @@ class AgentFault:
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
         held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
-        stays_down = _traits.holds_down(self._name, self._arguments)
+        stays_down = traits.holds_down(self._name, self._arguments)
         escaped = self._restarted(held) if held and stays_down else []
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
         if escaped:
             raise FaultError(f"{self._name}: {', '.join(escaped)} restarted although it should stay down")
 
-    def restore(self, effect: Effect) -> _storage.Undone:
+    def restore(self, effect: Effect) -> storage.Undone:
         """Have every agent undo a disk fault, and return what they say about the victims."""
         asked = time.monotonic_ns()
         replies = self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), 2 * UNDOING_S))
         said = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
-        possible = [note for victim in effect.victims for note in _storage.notes(victim.instance, _storage.NOTES)]
-        return _storage.Undone(asked, [note for note in possible if note in said])
+        possible = [note for victim in effect.victims for note in storage.notes(victim.instance, storage.NOTES)]
+        return storage.Undone(asked, [note for note in possible if note in said])
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""
@@ -162,7 +163,7 @@ class ClusterDriver(faults.Driver):
     """Faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
 
     def refusal(self, name: str) -> str:
-        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in _traits.of_agents()
+        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.of_agents()
         return super().refusal(name) or (f"{name} needs a local platform" if needs_local else "")
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:

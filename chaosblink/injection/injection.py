@@ -7,13 +7,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import _traits, faults
+from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim
-from chaosblink.injection import _prompting, driver, guardian, journal
+from chaosblink.injection import driver, guardian, journal, prompting
 from chaosblink.injection.driver import undo
 from chaosblink.injection.journal import mark
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.interface import Platform
+from chaosblink.recording import traits as recording_traits
 from chaosblink.waiting import Timeout
 
 TTL_S = 180.0
@@ -40,7 +41,7 @@ def inject(
         victims = victims_of(prepared, target, selector, seed)
     except PlatformError as error:
         raise FaultError(f"{fault}: {error}") from None
-    if why := _prompting.refusal(target, fault, [victim.instance for victim in victims]):
+    if why := prompting.refusal(target, fault, [victim.instance for victim in victims]):
         raise FaultError(why)
     return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), guardian.arm)
 
@@ -61,10 +62,10 @@ def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None
     arm(place)
     try:
         fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
-        traits = _traits.for_timeline(entry.fault)
+        traits = recording_traits.for_timeline(entry.fault)
         with journal.exclusive(place):
             mark("fault", entry.label("injecting"))
-            with _prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
+            with prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(place, status="injected", t0=effect.t0, proof=effect.proof)
             mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)

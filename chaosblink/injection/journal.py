@@ -15,13 +15,12 @@ from typing import Any, Literal, Protocol
 
 import filelock
 
-from chaosblink import text_files
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.history import Event, write_lines
-from chaosblink.platforms import processes
 from chaosblink.platforms.interface import Platform
-from chaosblink.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
-from chaosblink.state import write_private
+from chaosblink.system import processes, text_files
+from chaosblink.system.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
+from chaosblink.system.state import write_private
 
 ROUND = "CHAOSBLINK_ROUND"
 GO = "CHAOSBLINK_GO"

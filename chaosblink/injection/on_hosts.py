@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from typing import Any, cast
 
-from chaosblink import _traits, faults
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import reworded
+from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError, Needs
+from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.switchover import ByCommand
-from chaosblink.injection import _prompting
-from chaosblink.injection._hosted.fault import HostedFault
-from chaosblink.injection._hosted.wrapping import wrapped
+from chaosblink.faults.verbs import reworded
+from chaosblink.injection import prompting
 from chaosblink.injection.at_endpoint import Failover
-from chaosblink.platforms.place_keys import FAILOVER
+from chaosblink.injection.hosted.fault import HostedFault
+from chaosblink.injection.hosted.wrapping import wrapped
+from chaosblink.platforms.file.place_keys import FAILOVER
+from chaosblink.recording import traits
 
 
 class Switchover(ByCommand, HostedFault):
@@ -35,7 +36,7 @@ class HostsDriver(faults.Driver):
             return why
         servers = {instance: server for instance, (of, server) in self.target.servers.items() if of == component}
         why = next(filter(None, map(kind.refusal, servers.values())), "")
-        return why or _prompting.refusal(self.target, name, servers)
+        return why or prompting.refusal(self.target, name, servers)
 
     def warnings(self) -> list[str]:
         """Return why any fault of this place is impossible for the stores.
@@ -43,7 +44,7 @@ class HostsDriver(faults.Driver):
         A fault that needs a consent of its own is left out, because its trial may load kernel modules.
         """
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = [name for name in _all_kinds() if not _traits.of(name).on_request]
+        names = [name for name in _all_kinds() if not traits.of(name).on_request]
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
@@ -59,7 +60,7 @@ class HostsDriver(faults.Driver):
 
 def _all_kinds() -> list[str]:
     """Return the faults of this place. The basic ones come first, because others repeat their refusals."""
-    return sorted(filter(_class_of, faults.names()), key=lambda name: not _traits.of(name).basic)
+    return sorted(filter(_class_of, faults.names()), key=lambda name: not traits.of(name).basic)
 
 
 def _class_of(name: str) -> type[HostedFault] | None:

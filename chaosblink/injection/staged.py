@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
 
-from chaosblink import _traits, components, faults
+from chaosblink import components, faults
 from chaosblink.faults.effect import Effect, FaultError
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
 from chaosblink.injection import driver, journal
@@ -18,6 +18,7 @@ from chaosblink.injection.stages import Sighting, electors_of, peers_of, promote
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import SEED, name_of, resolve
+from chaosblink.recording import traits
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
 REVERT = "revert"
@@ -70,14 +71,14 @@ class Staging:
 
 
 def _can_be_staged(fault: str) -> bool:
-    return _traits.of(fault).staged is not None
+    return traits.of(fault).staged is not None
 
 
 def _cannot_end(fault: str) -> str:
     """Return why a fault cannot be ended at a stage; empty if its victim lives on."""
-    if _traits.of(fault).hangs:
+    if traits.of(fault).hangs:
         return ""
-    able = [name for name in faults.names() if _can_be_staged(name) and _traits.of(name).hangs]
+    able = [name for name in faults.names() if _can_be_staged(name) and traits.of(name).hangs]
     return f"a {fault} cannot be ended at a stage: use {' or '.join(able)}"
 
 
@@ -101,8 +102,8 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
 
 def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
     """Do the same without logs, where a stage is a change of role."""
-    held = _traits.of(staging.fault).lasting  # a restart could prevent the failover
-    first = inject(target, staging.fault, staging.victim, ttl, None, **_traits.at_a_stage(staging.fault), **held)
+    held = traits.of(staging.fault).lasting  # a restart could prevent the failover
+    first = inject(target, staging.fault, staging.victim, ttl, None, **traits.at_a_stage(staging.fault), **held)
     elapsed = staging.stage == ELAPSED
     sighting = Sighting(ELAPSED, old, "the fault", first.t0) if elapsed else promoted(target, old, ttl)
     due = wait_until_due(sighting, staging)
@@ -112,7 +113,7 @@ def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Ef
         driver.undo(target, journal.path(target, first.id))
     else:
         hit = second_victim(target, staging.whom, old, {sighting.stage: sighting})
-        second = inject(target, staging.then, name_of(hit), ttl, **_traits.at_a_stage(staging.then))
+        second = inject(target, staging.then, name_of(hit), ttl, **traits.at_a_stage(staging.then))
         record(staging, sighting, hit, due, second.t0)
     return first
 

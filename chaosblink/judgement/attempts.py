@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import StrEnum
 
-from chaosblink.judgement._one_round import Checked
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.one_round import Checked
 from chaosblink.judgement.promises import Promise
 
 

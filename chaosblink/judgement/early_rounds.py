@@ -7,7 +7,7 @@ from math import inf
 
 from chaosblink.history import Operation
 from chaosblink.judgement import machine
-from chaosblink.judgement._allowance import Check
+from chaosblink.judgement.allowance import Check
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What

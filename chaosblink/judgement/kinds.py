@@ -10,8 +10,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink import text_files, yaml_files
-from chaosblink.schemas import Schema, did_you_mean
+from chaosblink.system import text_files, yaml_files
+from chaosblink.system.schemas import Schema, did_you_mean
 
 EVERY, NONE = "every", "none"
 """Values of `applies_to`. `every` selects all experiments that have another promise; `none` selects no experiment."""

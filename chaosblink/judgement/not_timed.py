@@ -1,14 +1,12 @@
-"""Judges a late time by what the machine did meanwhile: reads the round, applies `_late_rules`, and says why."""
+"""Judges a late time by what the machine did meanwhile: reads the round, applies `late_rules`, and says why."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from math import inf
 
-from chaosblink.judgement import _allowance, _late_rules
-from chaosblink.judgement._allowance import Check, only_late
-from chaosblink.judgement._late_rules import Rule, Timing
-from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
+from chaosblink.judgement import allowance, late_rules
+from chaosblink.judgement.allowance import Check, only_late
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
@@ -16,8 +14,10 @@ from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import covered, last_window
+from chaosblink.judgement.late_rules import Rule, Timing
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.slowness import FULL, TOO_SMALL, Slowness, full_before, idle_before, starved
+from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
 
 _AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
 """A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
@@ -40,7 +40,7 @@ def about_data(name: str) -> bool:
 def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
     """Return a finding as not timed if a slow machine explains it, and otherwise as it is."""
     timing, again = _read(recorded, promise, found, check)
-    rule, verdict = _late_rules.decide(timing)
+    rule, verdict = late_rules.decide(timing)
     if rule not in _WHY:
         return found
     what = What.NO_EXCUSE if rule is Rule.BEYOND_ALLOWANCE else What.NOTE
@@ -56,10 +56,10 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
     judge = checker(promise.checker)
     if found.verdict not in ("fail", "unknown") or about_data(promise.checker) or recorded.lacks(T0, *judge.NEEDS):
         return Timing(found.verdict), found
-    mattered = _allowance.when_speed_mattered(recorded, judge.kind, found)
+    mattered = allowance.when_speed_mattered(recorded, judge.kind, found)
     if not mattered or not _evidence(recorded):
         return Timing(found.verdict), found
-    again = _allowance.with_allowance(recorded, promise, found, check, mattered)
+    again = allowance.with_allowance(recorded, promise, found, check, mattered)
     time_could_help = found.verdict == "fail" and judge.kind is not Kind.LEADER_CHANGES
     timing = Timing(
         found.verdict,
@@ -93,7 +93,7 @@ def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
     if found.verdict != "pass" or not judge.TIMING or judge.kind is Kind.COMPARISON:
         return ""
     stalled = [milliseconds(covered([each], recorded.t0 or 0, inf)) for each in stalls(recorded)]
-    if promise.bound and _allowance.bounds_a_time(promise):
+    if promise.bound and allowance.bounds_a_time(promise):
         return disturbance(recorded) if (found.measured or 0) + sum(stalled) > promise.bound else ""
     return disturbance(recorded) if max(stalled, default=0) > SPARSE_MS else ""
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink import text_files
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Judgement
+from chaosblink.system import text_files
 
 FILE = "tests.jsonl"
 TESTS = "tests"

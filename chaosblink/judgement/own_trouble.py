@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from chaosblink.judgement.checkers.finding import Checker, Finding, Kind
-from chaosblink.judgement.checkers.round_facts import Trouble
 from chaosblink.judgement.checkers.rounds import HISTORY, Round
+from chaosblink.recording.round_facts import Trouble
 
 _UNFLUSHED_NS = 1_500_000_000
 """A recorder that dies takes up to 1.5 s of its latest lines with it."""

@@ -11,11 +11,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from chaosblink import plugins, text_files, yaml_files
-from chaosblink.judgement import _releases, kinds
+from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
-from chaosblink.locations import EXPERIMENTS
-from chaosblink.schemas import Schema, did_you_mean, problems
+from chaosblink.recording import releases
+from chaosblink.system import plugins, text_files, yaml_files
+from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.schemas import Schema, did_you_mean, problems
 
 OF_ENGINE_ONLY = ("name", "applies_to", "needs", "for_each")
 """The keys of the engine's entries that say where a promise applies, and are not part of it."""
@@ -319,7 +320,7 @@ def asked_from(run: Path) -> str:
 
 
 def _stored(file: Path) -> list[Promise]:
-    return [replace(each, **_releases.omitted(entry)) for each, entry in zip(read(file), entries(file), strict=True)]
+    return [replace(each, **releases.omitted(entry)) for each, entry in zip(read(file), entries(file), strict=True)]
 
 
 def judged_by(run: Path, target: str) -> str:

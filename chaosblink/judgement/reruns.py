@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.judgement import promises, unbegun
-from chaosblink.judgement.checkers import _readiness, checker
+from chaosblink.judgement.checkers import checker, readiness
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.own_tests import TESTS
-from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.recording.recorded_run import is_strict
 
 AGAIN = "-again"
 """The suffix of the folder for the second run that `--confirm` starts."""
@@ -53,7 +53,7 @@ def to_repeat(
 
 def _is_final(name: str) -> bool:
     """Return whether a failure gets no second run. That run would take a broken rule for an old warning."""
-    return about_data(name) or name == _readiness.CHECKER
+    return about_data(name) or name == readiness.CHECKER
 
 
 def _timing(name: str | None) -> bool:

@@ -8,12 +8,12 @@ from itertools import groupby
 from statistics import fmean, median
 
 from chaosblink.history import MACHINE, STOLEN, Event
-from chaosblink.judgement._releases import FULL_CORES, SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers.coverage import about_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import fault_begun
 from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered, joined
 from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.recording.releases import FULL_CORES, SLOW_STRETCHES, applies
 
 SLOW, SLOW_IN_A_POD = 2.2, 1.5
 """The slowness from which a machine is slow. A pod cannot see other programs, not even Kubernetes itself."""

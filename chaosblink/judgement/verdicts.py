@@ -10,21 +10,23 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from chaosblink import text_files
 from chaosblink.history import ARRIVALS
-from chaosblink.judgement import _harm, attempts, inventory, not_timed, own_tests, unbegun
+from chaosblink.judgement import attempts, not_timed, own_tests, unbegun
+from chaosblink.judgement import harm as judgement_harm
 from chaosblink.judgement import promises as promise_file
-from chaosblink.judgement._one_round import Allowed, Checked, check_round
-from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers._sent_load import LOCUST_RATE
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
-from chaosblink.judgement.inventory import VERDICTS
+from chaosblink.judgement.checkers.sent_load import LOCUST_RATE
+from chaosblink.judgement.one_round import Allowed, Checked, check_round
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.recorded_run import PLAN, RUN, Run, RunExperiment, read_run
+from chaosblink.recording import inventory
+from chaosblink.recording.inventory import VERDICTS
+from chaosblink.recording.recorded_run import PLAN, RUN, Run, RunExperiment, read_run
+from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
+from chaosblink.system import text_files
 
 Word = Judgement
 TIMING_REPEATS = 2
@@ -269,7 +271,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
     configured = _configured([recorded for recorded, _ in judged], promise)
     component = next((recorded.component for recorded, _ in judged if recorded.component), "unknown")
     evidence = [one.folder / name for one, _ in judged for name in ("round.json", *checker(promise.checker).NEEDS)]
-    harm = _harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
+    harm = judgement_harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
         promise=promise.id,

@@ -21,12 +21,12 @@ from math import inf
 from pathlib import Path
 from types import FrameType
 
-from chaosblink import environment
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import mailbox
-from chaosblink.maintenance._terminal import Terminal
 from chaosblink.maintenance.output import Lines, Transcript
+from chaosblink.maintenance.pseudo_terminal import Terminal
 from chaosblink.platforms.holding import HOLDER
+from chaosblink.system import environment
 from chaosblink.waiting import until
 
 LAST_WORDS_S = 1.0

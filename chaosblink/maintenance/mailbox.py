@@ -17,9 +17,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from chaosblink.environment import MAILBOX
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
+from chaosblink.system.environment import MAILBOX
 from chaosblink.waiting import repeated
 
 READY, CLOSED, MESSAGES = "ready", "closed", "messages.jsonl"

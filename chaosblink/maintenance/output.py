@@ -8,10 +8,10 @@ from collections import deque
 from collections.abc import Collection
 from pathlib import Path
 
-from chaosblink import environment
 from chaosblink.maintenance import mailbox
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.redaction import LEFT_OUT, NAMED, SHORTEST
+from chaosblink.system import environment
+from chaosblink.system.redaction import LEFT_OUT, NAMED, SHORTEST
 
 LONGEST = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""

@@ -17,9 +17,10 @@ from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import Instance, PlatformError, Services, one_line
-from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
-from chaosblink.maintenance import _sight, mailbox, output
-from chaosblink.platforms import Target, _rotation, in_cluster, logs, open_target
+from chaosblink.judgement.checkers.maintenance import OUTPUT, changes
+from chaosblink.maintenance import mailbox, output, sight
+from chaosblink.platforms import Target, in_cluster, logs, open_target
+from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
@@ -73,7 +74,7 @@ def _until_redundant(target: Target, within: float) -> None:
     why, began, told = "", time.monotonic(), -inf
 
     def look() -> None:
-        unseen[:] = _sight.look(target)
+        unseen[:] = sight.look(target)
 
     def redundant() -> bool:
         nonlocal why, told
@@ -85,7 +86,7 @@ def _until_redundant(target: Target, within: float) -> None:
 
     with repeated(look, _LOOK_EVERY_S), suppress(Timeout):  # a promise judges the timeline
         until(redundant, within, "every server is back", every=0.2)
-    for line in _sight.newcomers(target, unseen):
+    for line in sight.newcomers(target, unseen):
         mark("mark", {"text": f"warning: {line}", TO_USER: True})
 
 
@@ -166,7 +167,7 @@ def _secrets(target: Target) -> list[str]:
 
 def _renew_certificates(services: Services) -> None:
     for service in services.values():
-        _rotation.renew_certificates(service)
+        rotation.renew_certificates(service)
 
 
 def _relocate(target: Target) -> None:

@@ -15,15 +15,15 @@ from typing import Any
 
 import uvloop
 
-from chaosblink import plugins
+from chaosblink.clients.address_book import follow
 from chaosblink.clients.prober import Recorder
-from chaosblink.companions.address_book import follow
-from chaosblink.companions.companion import quieten, take_precedence, watch
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
 from chaosblink.observer.spec import ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import Watches
+from chaosblink.system import plugins
+from chaosblink.system.child_process import quieten, take_precedence, watch
 
 FLUSH_S = 0.2
 PACE_EVERY_S = 0.25

@@ -10,8 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from chaosblink.history import MACHINE, STOLEN, Event
-from chaosblink.limits import control_groups
 from chaosblink.observer.processes import TICK_S
+from chaosblink.system.limits import control_groups
 
 PRESSURE = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
 """Where the kernel reports how long tasks waited: in a container only its own, else all."""

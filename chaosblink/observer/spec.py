@@ -55,7 +55,7 @@ class ObserverSpec:
     others_hz: float = 2.0
     cpu_hz: float = 4.0
     book: str = ""
-    """File with the current instances (see chaosblink/companions/address_book.py); empty if they never move."""
+    """File with the current instances (see chaosblink/clients/address_book.py); empty if they never move."""
     agents: AgentCpu | None = None
     """Set if the processes are on other machines."""
     run: int = 0

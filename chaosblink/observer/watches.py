@@ -6,7 +6,7 @@ import asyncio
 import time
 from typing import Protocol
 
-from chaosblink.companions.address_book import update_instances
+from chaosblink.clients.address_book import update_instances
 from chaosblink.components import KNOWN, Server
 from chaosblink.components.asking import reply_or_error
 from chaosblink.components.other_servers import is_other

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, TypeGuard
 
-from chaosblink import plugins
-from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET, Target
+from chaosblink.system import plugins
+from chaosblink.system.environment import DESCRIPTION
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.target import KubernetesTarget

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from chaosblink.environment import DESCRIPTION
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import SUMMARY
+from chaosblink.system.environment import DESCRIPTION
 
 
 def open_file(name: str) -> Target:

@@ -10,13 +10,14 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import redaction
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.history import OWN_PATH, READ_BACK
 from chaosblink.instances import Instance, PlatformError, Service, Services
-from chaosblink.platforms import Target, logs, path_keys, platform_file
-from chaosblink.platforms.platform_file import Part, Parts
-from chaosblink.state import write_private
+from chaosblink.platforms import Target, logs
+from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file.platform_file import Part, Parts
+from chaosblink.system import redaction
+from chaosblink.system.state import write_private
 
 SUMMARY = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""

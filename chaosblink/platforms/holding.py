@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaosblink.platforms import processes
+from chaosblink.system import processes
 
 if TYPE_CHECKING:
     from chaosblink.platforms.interface import Target

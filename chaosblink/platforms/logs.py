@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Any
 
 from chaosblink.instances import Services
-from chaosblink.platforms import _rotation
+from chaosblink.platforms.file import rotation
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.redaction import LEFT_OUT
+from chaosblink.system.redaction import LEFT_OUT
 
 READ = 8_000_000
 """The most bytes that are fetched of one server's log in one round."""
@@ -118,7 +118,7 @@ def secrets_of(services: Services) -> Iterator[str]:
     """Yield each line of the accounts' private files, and each value of those that are JSON, as headers are."""
     own = [(service, name) for service in services.values() for name in service.files if name not in service.settings]
     present, files = [service.value(name) for service, name in own], [service.files[name] for service, name in own]
-    for content in dict.fromkeys([*present, *(each for file in files for each in _rotation.other_values(file))]):
+    for content in dict.fromkeys([*present, *(each for file in files for each in rotation.other_values(file))]):
         yield from (line for line in content.splitlines() if not line.startswith("-----"))
         with suppress(ValueError):
             yield from _values(json.loads(content))

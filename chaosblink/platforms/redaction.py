@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from chaosblink.platforms.kubernetes import names
-from chaosblink.redaction import redacted, ways_to_write
-from chaosblink.state import state_root
+from chaosblink.system.redaction import redacted, ways_to_write
+from chaosblink.system.state import state_root
 
 
 def without_secrets(text: str, known: Iterable[str] = ()) -> str:

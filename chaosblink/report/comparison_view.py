@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from statistics import median
 
-from chaosblink.judgement._impact.rulings import FAIL, PASS
 from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.impact.rulings import FAIL, PASS
 from chaosblink.report.conditions import moment
 from chaosblink.report.verdict_view import NO_FIGURE, Row, amount, counted
 from chaosblink.signoff.comparison import (
@@ -28,7 +28,7 @@ from chaosblink.signoff.comparison import (
 from chaosblink.signoff.rank_test import ALPHA
 from chaosblink.signoff.snapshot import Figure, Snapshot, started
 from chaosblink.signoff.trend import Entry
-from chaosblink.subject import shortened
+from chaosblink.system.subject import shortened
 
 WIDTH, HEIGHT, MARGIN = 240, 56, 5
 """Of a trend chart, in SVG units."""

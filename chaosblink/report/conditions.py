@@ -6,12 +6,12 @@ import json
 from datetime import datetime
 from typing import Any
 
-from chaosblink import text_files
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.recorded_run import WORDS, Run
 from chaosblink.judgement.verdicts import STOPPED
+from chaosblink.recording.recorded_run import WORDS, Run
+from chaosblink.system import text_files
 
 Pairs = list[tuple[str, str]]
 _NOT_RECORDED = "not recorded"

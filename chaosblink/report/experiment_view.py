@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from chaosblink import plugins
-from chaosblink.judgement._impact.measured import since_first_success
-from chaosblink.judgement._impact.stages import victims_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load, superseded
+from chaosblink.judgement.impact.measured import since_first_success
+from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.judgement.own_tests import TESTS
-from chaosblink.report import _tables, chart_round, chart_rounds, offered, served
-from chaosblink.report.canvas import Figure, is_number
+from chaosblink.report import offered, served, tables
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
+from chaosblink.report.graphs import chart_round, chart_rounds
+from chaosblink.report.graphs.canvas import Figure, is_number
 from chaosblink.report.verdict_view import Row, anchor, counts
+from chaosblink.system import plugins
 
 View = dict[str, Any]
 
@@ -25,7 +26,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
     rounds, mine = experiment.rounds, [each for each in verdicts if each.get("experiment") == experiment.name]
     left_out = superseded(one.recorded for one in rounds)
     longest = max(rounds, key=lambda one: (one.recorded.number not in left_out, one.worst_ms()), default=None)
-    by_round = _tables.by_round(rounds)
+    by_round = tables.by_round(rounds)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
@@ -34,14 +35,14 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
         "maintenance": longest and longest.maintenance,
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
         "charts": _charts(rounds, mine),
-        "stages": _tables.by_stage(rounds),
+        "stages": tables.by_stage(rounds),
         "rounds": by_round,
         "columns": by_round.headings,
         "folder": f"{experiment.name}/",
         "service": served.rows((one.name, served.over_rounds([one.served])) for one in rounds),
-        "stores": _tables.by_store(rounds),
+        "stores": tables.by_store(rounds),
         "longest": _in_full(longest) if longest and longest.paths else None,
-        "paths": _tables.by_path(rounds),
+        "paths": tables.by_path(rounds),
     }
 
 
@@ -99,7 +100,7 @@ def _charts(rounds: list[RoundFigures], verdicts: list[Row]) -> list[Figure]:
     steps = chart_rounds.blame_bars(blames, {one.name: one.hits for one in rounds})
     outages = {
         name: [outage.whole_ms if outage else None for outage in by_round]
-        for name, by_round in _tables.outages_in_focus(rounds).items()
+        for name, by_round in tables.outages_in_focus(rounds).items()
     }
     return list(filter(None, [steps, chart_rounds.outage_strip(outages, _bounds(rounds, verdicts))]))
 

@@ -6,16 +6,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
-from chaosblink.judgement._impact.measured import (
-    Measured,
-    measured_round,
-    readable,
-)
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline
-from chaosblink.report._overview.maintenance import Watched, watched
-from chaosblink.report.evidence import Evidence, evidence
-from chaosblink.report.recovery import Course, course
+from chaosblink.judgement.impact.measured import Measured, measured_round, readable
+from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds, outline
+from chaosblink.report.diagnosis.evidence import Evidence, evidence
+from chaosblink.report.diagnosis.recovery import Course, course
+from chaosblink.report.overview.maintenance import Watched, watched
 from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import class_of, title
 

@@ -10,21 +10,21 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink import text_files
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._impact.rulings import FAIL, NOT_TIMED, PASS, UNKNOWN, key
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round, superseded
+from chaosblink.judgement.deciding.outcome import decide
+from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, PASS, UNKNOWN, key
 from chaosblink.judgement.not_timed import about_data
-from chaosblink.judgement.recorded_run import read_run
-from chaosblink.report._judged_run import with_promises
-from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.outcome import decide
-from chaosblink.report.publish import write_page
+from chaosblink.publish.outputs import write_page
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
+from chaosblink.report.judged_run import with_promises
 from chaosblink.report.verdict_view import WORDS, read_rows
 from chaosblink.signoff.comparison import COLLAPSED
+from chaosblink.system import text_files
 
 FILE = "highest-load.json"
 KEPT = PASS

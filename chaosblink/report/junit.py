@@ -11,15 +11,15 @@ import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 from typing import Any
 
-from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
-from chaosblink.judgement._impact.rulings import NOT_RUN, NOT_TIMED, PASS, facts_of, key, word_of
 from chaosblink.judgement.checkers.facts import What
+from chaosblink.judgement.deciding.outcome import Outcome, decide
+from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED, PASS, facts_of, key, word_of
 from chaosblink.judgement.promises import of_run
-from chaosblink.judgement.recorded_run import _facts, read_object
+from chaosblink.recording.recorded_run import _facts, read_object
 from chaosblink.report.conditions import _tested
-from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.verdict_view import amount, sentence
+from chaosblink.system import text_files
 
 FILE = "junit.xml"
 CONFORMANCE = "conformance"

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OWN_PATH
-from chaosblink.judgement._impact.served import DELAYED
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.canvas import Figure, Look, chart
-from chaosblink.report.chart_round import Window, binned, lines
+from chaosblink.judgement.impact.served import DELAYED
+from chaosblink.report.graphs.canvas import Figure, Look, chart
+from chaosblink.report.graphs.chart_round import Window, binned, lines
 
 BIN_S = 2
 _LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}

@@ -8,9 +8,9 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST, OWN_LOAD
-from chaosblink.judgement._impact.served import Served
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.service import Phase
+from chaosblink.judgement.impact.served import Served
 from chaosblink.report.verdict_view import amount
 
 USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}

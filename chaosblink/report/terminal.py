@@ -15,20 +15,20 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.table import Column
 from rich.text import Text
 
-from chaosblink.environment import MAILBOX
-from chaosblink.judgement._impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
 from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
 from chaosblink.judgement.verdicts import Verdict
-from chaosblink.report import _console
-from chaosblink.report._cells.answer import Answer
-from chaosblink.report._console import RunBar
-from chaosblink.report._findings.broken import Broken, _urgency, alike, reasons
-from chaosblink.report._findings.diagnosis import Diagnosis
-from chaosblink.report._overview import view
-from chaosblink.report._overview.fault_row import Fault
-from chaosblink.report.summary import Summary, all_reasons, headline
+from chaosblink.report import console as report_console
+from chaosblink.report.cells.answer import Answer
+from chaosblink.report.console import RunBar
+from chaosblink.report.diagnosis.broken import Broken, _urgency, alike, reasons
+from chaosblink.report.diagnosis.causes import Diagnosis
+from chaosblink.report.overview import view
+from chaosblink.report.overview.fault_row import Fault
+from chaosblink.report.overview.summary import Summary, all_reasons, headline
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, title
-from chaosblink.terminal import is_verbose
+from chaosblink.system.environment import MAILBOX
+from chaosblink.system.terminal import is_verbose
 
 _PUZZLING_MS = 5000
 """An unexplained stage of this length is printed even if every promise was kept."""
@@ -41,7 +41,7 @@ UNCUT = 10_000
 _WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
-COLOURS = _console.COLOURS
+COLOURS = report_console.COLOURS
 
 
 class Terminal:
@@ -68,7 +68,7 @@ class Terminal:
         """Show what the run does now. A terminal replaces a round, and its indented steps, with the next one."""
         name, colon, rest = text.partition(": ")
         line, is_step = f"{self._title(name)}{colon}{rest}", text.startswith(" ")
-        if self._live and isinstance(text, _console.RoundLine):
+        if self._live and isinstance(text, report_console.RoundLine):
             self.close()
             self._round = line
             self._bar.begin(name, text.planned)
@@ -142,7 +142,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         _print_reason(broken, more, broken.why, console)
         _print_repeat(broken, console)
     if summary.faults:
-        console.print("", *_console.table(summary.faults, console.width))
+        console.print("", *report_console.table(summary.faults, console.width))
     for fault in summary.faults:
         if notes := [*view.warnings(fault), *_details(fault)]:
             console.print(Text(f"\n{fault.title}:", "bold"))

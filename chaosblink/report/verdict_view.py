@@ -10,26 +10,17 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from chaosblink import yaml_files
 from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import _releases, kinds
-from chaosblink.judgement._impact.rulings import (
-    AMISS,
-    FAIL,
-    NOT_RUN,
-    NOT_TIMED,
-    ORDER,
-    PASS,
-    UNKNOWN,
-    facts_of,
-    word_of,
-)
+from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.facts import What
+from chaosblink.judgement.impact.rulings import AMISS, FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, facts_of, word_of
 from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
-from chaosblink.locations import EXPERIMENTS
-from chaosblink.report.canvas import is_number
+from chaosblink.recording import releases
+from chaosblink.report.graphs.canvas import is_number
+from chaosblink.system import yaml_files
+from chaosblink.system.locations import EXPERIMENTS
 
 Row = dict[str, Any]
 
@@ -172,7 +163,7 @@ def _row(verdict: Row, titles: Mapping[str, str]) -> Row:
     not_counted = (verdict.get("not_counted") or {}).items()
     repeated = [f"round {number} did not count: {reason}" for number, reason in not_counted if str(reason) not in why]
     notes = (fact["text"] for fact in facts_of(verdict, What.NOTE))
-    is_weaker = facts_of(verdict, What.WEAKER_EVIDENCE) or any(map(_releases.says_weaker, notes))
+    is_weaker = facts_of(verdict, What.WEAKER_EVIDENCE) or any(map(releases.says_weaker, notes))
     # as text, since a link is dead once the page is mailed
     places = [str(path).rpartition("/")[0] or str(path) for path in verdict.get("evidence") or []]
     return {

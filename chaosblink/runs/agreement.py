@@ -12,11 +12,11 @@ from chaosblink import components
 from chaosblink.components.signs import Members
 from chaosblink.instances import Instance, authority, one_line
 from chaosblink.platforms import in_cluster
+from chaosblink.platforms.file.place_keys import UNLISTED
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.platforms.place_keys import UNLISTED
 from chaosblink.waiting import Timeout, until
 
 MISTAKES = "certificate|wrong version number|HTTPS server|not understood|no new writes|\\b([2-9]|\\d\\d) servers lead"

@@ -16,11 +16,11 @@ from chaosblink.clients import locust, workload
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import rates, trial
 from chaosblink.runs.streams import STARTS_WITHIN
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import Timeout, until
 
 AT_ONCE = (2, 8, 32, 128)

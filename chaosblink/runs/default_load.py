@@ -11,16 +11,16 @@ from pathlib import Path
 
 import psutil
 
-from chaosblink import plugins
 from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.judgement.slowness import Slowness
-from chaosblink.limits import allowed_cores
 from chaosblink.observer import machine
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import rates, specs, trial
 from chaosblink.runs.rates import Cost, Rates
+from chaosblink.system import plugins
+from chaosblink.system.limits import allowed_cores
 
 KUBERNETES_CORES = 0.7
 """The cores of the reference machine that Kubernetes itself takes on kind, where all nodes share one machine."""

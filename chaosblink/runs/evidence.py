@@ -10,13 +10,14 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from chaosblink import components, text_files
+from chaosblink import components
 from chaosblink.components.questions import Answer
 from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallClock, read_events
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.coverage import _end_of
 from chaosblink.platforms import Target
-from chaosblink.redaction import without_known
+from chaosblink.system import text_files
+from chaosblink.system.redaction import without_known
 
 
 def states(target: Target) -> dict[str, object]:

@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
+from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.judgement.slowness import Slowness
 from chaosblink.observer.machine import waited_us
 from chaosblink.platforms import PlatformError
-from chaosblink.runs.plan import PlannedRound
 from chaosblink.waiting import Timeout
 
 SATURATED = 0.75

@@ -10,16 +10,16 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaosblink import text_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import TARGET
+from chaosblink.platforms.file.server_keys import EACH
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.server_keys import EACH
+from chaosblink.system import text_files
 from chaosblink.waiting import until
 
 if TYPE_CHECKING:
-    from chaosblink.platforms.platform_file import Parts
-    from chaosblink.runs.experiment import Experiment
+    from chaosblink.experiments.experiment import Experiment
+    from chaosblink.platforms.file.platform_file import Parts
 
 PYTEST, BLOCK = "CHAOSBLINK_PYTEST", "CHAOSBLINK_BLOCK"
 """Variables of the run: pytest's pid, and the folder through which the run and a `during` block talk."""

@@ -14,43 +14,35 @@ from pathlib import Path
 
 import click
 
-from chaosblink import components, plugins
+from chaosblink import components
 from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.components import passwords
-from chaosblink.components.conformance import apply_rules
 from chaosblink.components.other_servers import SERVERS
+from chaosblink.conformance.live import apply_rules
+from chaosblink.experiments import experiment_parts, for_platform, resolver
+from chaosblink.experiments.experiment import DEFAULT, Experiment
+from chaosblink.experiments.file_choice import usable
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.watching import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, _all_kinds
 from chaosblink.instances import PlatformError, refuse
-from chaosblink.judgement.recorded_run import WORDS
-from chaosblink.judgement.rule_results import FAIL
-from chaosblink.platforms import in_cluster, open_target, platform_file
+from chaosblink.judgement.deciding.outcome import BROKEN
+from chaosblink.platforms import in_cluster, open_target
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.file.platform_file import Parts, seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent, locks
 from chaosblink.platforms.hosts.target import HostsTarget, state_of
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.platform_file import Parts, seconds
-from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import BROKEN
-from chaosblink.runs import (
-    agreement,
-    experiment_parts,
-    for_platform,
-    ledger,
-    locustfiles,
-    preflight,
-    resolver,
-    rule_verdicts,
-    run_folder,
-    scratch,
-)
-from chaosblink.runs._maintenance import Maintenance
-from chaosblink.runs.experiment import DEFAULT, Experiment
-from chaosblink.runs.file_choice import usable
-from chaosblink.runs.options import Options
+from chaosblink.publish.earlier import Earlier
+from chaosblink.recording.recorded_run import WORDS
+from chaosblink.recording.rule_results import FAIL
+from chaosblink.runs import agreement, ledger, locustfiles, preflight, rule_verdicts, run_folder, scratch
 from chaosblink.runs.run import Progress, check_options, on
+from chaosblink.system import plugins
 
 AROUND_FAULT_S = 60
 """Seconds that a round is assumed to need before its fault and after the recovery."""

@@ -10,29 +10,31 @@ from pathlib import Path
 
 import click
 
-from chaosblink import _traits, text_files
+from chaosblink.experiments import resolver
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.file_choice import usable
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.refusals import UnopenedCluster
+from chaosblink.experiments.variables import portable
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.hosts import consent
 from chaosblink.platforms.hosts.target import state_of
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.report.earlier import Earlier
-from chaosblink.runs import jobs, locustfiles, resolver, rule_verdicts, run_folder
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.file_choice import usable
+from chaosblink.publish.earlier import Earlier
+from chaosblink.recording import traits
+from chaosblink.runs import jobs, locustfiles, rule_verdicts, run_folder
 from chaosblink.runs.jobs import Progress
-from chaosblink.runs.options import Options
-from chaosblink.runs.refusals import UnopenedCluster
 from chaosblink.runs.run import brought_back
-from chaosblink.runs.variables import portable
-from chaosblink.terminal import is_verbose
+from chaosblink.system import text_files
+from chaosblink.system.terminal import is_verbose
 
 
 def rights(chosen: Experiment) -> list[str]:
     """Return a note for each further right that an experiment needs."""
-    return [f"(needs allow --also {right})" for fault, right in _traits.rights().items() if fault in chosen.faults]
+    return [f"(needs allow --also {right})" for fault, right in traits.rights().items() if fault in chosen.faults]
 
 
 def run(

@@ -14,17 +14,17 @@ import time
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from chaosblink import text_files
 from chaosblink.history import HOLD, Event, Tail
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
-from chaosblink.platforms.method_settings import BOUNDS_HELD
+from chaosblink.platforms.file.method_settings import BOUNDS_HELD
 from chaosblink.runs import for_pytest
 from chaosblink.runs.streams import LOOK_EVERY_S
 from chaosblink.runs.watch import Watch
+from chaosblink.system import text_files
 
 
 class Hold:

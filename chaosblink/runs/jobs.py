@@ -7,12 +7,12 @@ from pathlib import Path
 
 import click
 
-from chaosblink.interrupts import undisturbed
 from chaosblink.maintenance import mailbox
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import run_folder
+from chaosblink.system.interrupts import undisturbed
 
 Progress = Callable[[str], None]
 

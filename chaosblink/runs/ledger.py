@@ -15,7 +15,7 @@ from typing import Any
 from chaosblink.clients import stores
 from chaosblink.clients.spec import Spec
 from chaosblink.platforms import Target
-from chaosblink.redaction import redacted_values
+from chaosblink.system.redaction import redacted_values
 
 FOLDER = "scratch"
 PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh", "endpoint")

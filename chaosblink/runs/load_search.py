@@ -10,14 +10,15 @@ from pathlib import Path
 import click
 
 from chaosblink import components
-from chaosblink.limits import allowed_cores
+from chaosblink.experiments import resolver
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target
+from chaosblink.publish.earlier import Earlier
 from chaosblink.report import highest_load
-from chaosblink.report.earlier import Earlier
 from chaosblink.report.highest_load import Search, Step
-from chaosblink.runs import capacity, rates, resolver, run_folder, trial
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import Options
+from chaosblink.runs import capacity, rates, run_folder, trial
+from chaosblink.system.limits import allowed_cores
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]

@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from chaosblink import text_files
 from chaosblink.clients import locust
-from chaosblink.companions.companion import Companion
 from chaosblink.judgement.checkers.facts import names
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
-from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs.streams import LOCUSTFILE
-from chaosblink.text_files import FileError
+from chaosblink.system import text_files
+from chaosblink.system.child_process import Companion
+from chaosblink.system.text_files import FileError
 
 TAKEN = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
 """The names of the run's own files in its pod."""

@@ -9,11 +9,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from chaosblink import text_files
-from chaosblink.companions.companion import Companion
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.round_facts import Trouble
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
+from chaosblink.recording.round_facts import Trouble
+from chaosblink.system import text_files
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import Timeout, repeated, until
 
 ROOM_WITHIN_S = 30.0

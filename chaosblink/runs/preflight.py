@@ -13,7 +13,8 @@ from dataclasses import dataclass, field, replace
 import aiohttp
 
 from chaosblink import components
-from chaosblink.clients import _budget, stores, workload
+from chaosblink.clients import budget as clients_budget
+from chaosblink.clients import stores, workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.own_path import LOGINS_APART_S, HttpPath
@@ -22,16 +23,16 @@ from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
 from chaosblink.components import passwords
-from chaosblink.components._deployment import Abilities
 from chaosblink.components.advice import PlaceAdvice
+from chaosblink.components.deployment import Abilities
 from chaosblink.components.other_servers import is_other
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.instances import Instance, PlatformError, one_line, refuse
 from chaosblink.platforms import Target, in_cluster
+from chaosblink.platforms.file.path_keys import LOGIN
+from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import only_leader
-from chaosblink.platforms.path_keys import LOGIN
-from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import agreement, ledger, locustfiles, scratch, taking_away
 from chaosblink.runs.streams import own_locustfile
 from chaosblink.waiting import Timeout
@@ -153,7 +154,7 @@ def _store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, che
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
     store = stores.of(spec, name)
-    checked.connection_budget = _budget.of(spec, name)
+    checked.connection_budget = clients_budget.of(spec, name)
     concerns = dict.fromkeys(store.concerns(leader, demand))
     checked.warnings += [f"{kind}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{kind}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:

@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from chaosblink import components, methods
+from chaosblink import components
+from chaosblink.experiments import methods
+from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Tail
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.runs.experiment import Experiment
 from chaosblink.waiting import Timeout, repeated, until
 
 EVERY_S = 0.5

@@ -22,8 +22,12 @@ from chaosblink.activities import detects_in_s
 from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
-from chaosblink.companions.companion import Companion, what_went_wrong
 from chaosblink.components.other_servers import SERVERS
+from chaosblink.experiments import maintenance_definition, storm_plan
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.experiment_environment import for_commands
+from chaosblink.experiments.plan import PlannedRound
+from chaosblink.experiments.single_points import Without
 from chaosblink.history import (
     OWN_LOAD,
     SESSIONS,
@@ -38,38 +42,25 @@ from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
-from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
-from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts, Trouble
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.maintenance import _sight, definition
+from chaosblink.maintenance import sight
 from chaosblink.platforms import Instance, PlatformError, Target
-from chaosblink.platforms.method_settings import Settings
-from chaosblink.report._console import RoundLine
-from chaosblink.runs import (
-    _readiness,
-    _round_end,
-    evidence,
-    false_start,
-    ledger,
-    rejoining,
-    scratch,
-    storm_plan,
-    wholeness,
-)
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.experiment_environment import for_commands
+from chaosblink.platforms.file.method_settings import Settings
+from chaosblink.recording.releases import RULES
+from chaosblink.recording.round_facts import PathFacts, RoundFacts, Trouble
+from chaosblink.report.console import RoundLine
+from chaosblink.runs import evidence, false_start, health_check, ledger, readiness, rejoining, round_end, scratch
 from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.own_trouble import Lookout, OwnTrouble, remove_torn_lines, wait_for_room, with_room
-from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Unwell
-from chaosblink.runs.without import Without
+from chaosblink.system.child_process import Companion, what_went_wrong
 from chaosblink.waiting import Timeout, until
 
 GO_FILE = "go"
@@ -116,7 +107,7 @@ def run_rounds(
                     streams.outside_rounds(prepare)
                 if experiment.storm_s:
                     progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
-                attended = wholeness.attended(target, run / this.folder, weakened, progress)
+                attended = health_check.attended(target, run / this.folder, weakened, progress)
                 with attended, false_start.noticed(run / this.folder / GO_FILE):
                     under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
                     ledger.add(target, under_way.told)
@@ -219,7 +210,7 @@ class RoundUnderWay:
             with suppress(Timeout):  # `_prepare` reports writers that never succeed
                 until(lambda: all(writers.succeeded(each.path) for each in self._paths), 3, "the writers work", 0.1)
             written_to = stores.written_to(self.told)
-            self._before = _readiness.before_fault(self._target, written_to, self._folder, self._progress)
+            self._before = readiness.before_fault(self._target, written_to, self._folder, self._progress)
             rejoin = rejoining.timed(self._target, self._experiment, self._folder / "timeline.jsonl", self._mark)
             with rejoin, self._lookout.add(self._toolkit(weakened), JOURNAL, TIMELINE) as toolkit:
                 self._prepare(writers, toolkit, weakened)
@@ -234,7 +225,7 @@ class RoundUnderWay:
         self._compare_rules()
 
     def _compare_rules(self) -> None:
-        with_room(self._run, partial(_readiness.record, self._target, self._before, self._folder, self._progress))
+        with_room(self._run, partial(readiness.record, self._target, self._before, self._folder, self._progress))
 
     def _salvage(self, trouble: Trouble) -> None:
         """Undo the fault and read the stores in spite of our own trouble, so that it hides no lost write."""
@@ -270,12 +261,12 @@ class RoundUnderWay:
         self._until_succeeded(writers, self._paths)
         steady = "the Chaos Toolkit finds the steady state"
         until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.2)
-        wholeness.check_toolkit(toolkit)
+        health_check.check_toolkit(toolkit)
         self._until_succeeded(writers, self._patient)
         with suppress(Unwell) if weakened else nullcontext():
             if unmet := self._streams.until_ready(writers, self._settles_within):
                 self._tell(f"injecting the fault after a wait of {self._settles_within:g} s, although {names(unmet)}")
-        wholeness.check_toolkit(toolkit)
+        health_check.check_toolkit(toolkit)
         self._mark("baseline", event="reached")
         threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
         self._lookout.check()
@@ -306,9 +297,9 @@ class RoundUnderWay:
 
     def _look(self) -> None:
         """After a maintenance, note the stores that are out of our sight, so that nothing waits for them."""
-        if self._experiment.name != definition.NAME:
+        if self._experiment.name != maintenance_definition.NAME:
             return
-        known, unseen = self._facts.get("unseen", {}), _sight.look(self._target)
+        known, unseen = self._facts.get("unseen", {}), sight.look(self._target)
         unseen = {name: each for name, each in known.items() if "moved_to" in each} | unseen  # a look may time out
         for name in (name for name in unseen if unseen[name] != known.get(name)):
             self._progress(f"warning: {unseen[name]['why']}")
@@ -320,7 +311,7 @@ class RoundUnderWay:
         """Wait until every client is served as before the fault."""
         watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
         watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
-        if self._experiment.name == definition.NAME and (left := watch.troubles()):
+        if self._experiment.name == maintenance_definition.NAME and (left := watch.troubles()):
             self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(left)}")
         left = self._until_normal()
         if not left and self._watched_longer():
@@ -349,8 +340,8 @@ class RoundUnderWay:
                     file.write(text)
         if detects_s := detects_in_s(self._folder, self._experiment.component):
             self._facts["detects_in_ms"] = 1000 * detects_s
-        self._facts |= wholeness.not_back(self._target, self._folder)
-        self._facts |= _round_end.outcome(self._folder, self._experiment.component, self._fault()["bitten"])
+        self._facts |= health_check.not_back(self._target, self._folder)
+        self._facts |= round_end.outcome(self._folder, self._experiment.component, self._fault()["bitten"])
         self._was_read = True
 
     def _writers(self) -> Companion:
@@ -436,11 +427,11 @@ class RoundUnderWay:
 
     def _final_reads(self, since: float) -> None:
         unseen = self._facts.get("unseen", {})
-        now = replace(self.told, instances=_sight.to_read(self._target.instances(), unseen))  # a pod may be new
+        now = replace(self.told, instances=sight.to_read(self._target.instances(), unseen))  # a pod may be new
         used, self._facts["logins"] = self._logins.use_sessions()
         write_lines(self._folder / SESSIONS, used)
         self._extras.record(self._experiment.name, self._experiment.component, now, since)
-        _round_end.read_stores(self._folder, now, self._streams, self._facts, self._fault()["bitten"])
+        round_end.read_stores(self._folder, now, self._streams, self._facts, self._fault()["bitten"])
 
     def _bounds(self) -> dict[str, Any]:
         component = self._experiment.component

@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from chaosblink import text_files
-from chaosblink.components.conformance import RULES_OFF, apply_rules
+from chaosblink.conformance.live import RULES_OFF, apply_rules
 from chaosblink.judgement.checkers.facts import Fact, What, names
-from chaosblink.judgement.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.names import MOUNTED, WITHOUT_RULES, in_pod
+from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN_S = 15.0

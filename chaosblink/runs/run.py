@@ -12,40 +12,31 @@ from pathlib import Path
 import click
 import msgspec
 
-from chaosblink import plugins
 from chaosblink.clients.locust import USERS
+from chaosblink.experiments import plan, resolver, single_points
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import attempts, own_tests, promises, reruns, verdicts
-from chaosblink.judgement.recorded_run import ASKED_FOR, read_run
+from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement.deciding.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report import circumstances, highest_load, known, summary
-from chaosblink.report._overview import scope
-from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
-from chaosblink.report.publish import render
+from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.outputs import render
+from chaosblink.recording.recorded_run import ASKED_FOR, read_run
+from chaosblink.report import highest_load
+from chaosblink.report.overview import scope, summary
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import (
-    capacity,
-    default_load,
-    for_pytest,
-    load_search,
-    plan,
-    rates,
-    resolver,
-    run_folder,
-    wholeness,
-    without,
-)
-from chaosblink.runs.experiment import Experiment
+from chaosblink.runs import capacity, default_load, for_pytest, health_check, load_search, rates, run_folder
 from chaosblink.runs.false_start import FalseStart, set_aside
-from chaosblink.runs.options import Options
 from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
-from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.round import run_rounds, write_round
 from chaosblink.runs.streams import Interlude, own_locustfile
 from chaosblink.runs.watch import Unwell
+from chaosblink.system import plugins
 from chaosblink.waiting import Timeout
 
 Progress = Callable[[str], None]
@@ -205,7 +196,7 @@ class Session:
     ) -> None:
         self._target, self._weakened, self._progress = target, options.weakened, progress
         self._strict, self._slow_machine = options.strict, options.slow_machine
-        self._chosen = {each.name: each for each in without.numbered(plan.ordered(chosen, options.seed))}
+        self._chosen = {each.name: each for each in single_points.numbered(plan.ordered(chosen, options.seed))}
         resolved = resolver.on(target, chosen, options)
         self._not_run, possible = resolved.refusals, resolved.possible
         self._plan = plan.make(possible, options, target.options)
@@ -346,7 +337,7 @@ class Session:
         """
         folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
-        write_round(self.folder, ended, chosen, wholeness.not_begun(self._target, folder), ended_early=why)
+        write_round(self.folder, ended, chosen, health_check.not_begun(self._target, folder), ended_early=why)
         events = read_events(folder / "timeline.jsonl")
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))

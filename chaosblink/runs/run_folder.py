@@ -20,20 +20,21 @@ from typing import TYPE_CHECKING, Any
 import click
 import psutil
 
-from chaosblink import __version__, subject, text_files
-from chaosblink.environment import SUMMARY_FOLLOWS
+from chaosblink import __version__
 from chaosblink.history import CACHE_USE, FORM_LOGINS
 from chaosblink.judgement.checkers.rounds import ADDED
-from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.redaction import redacted, redacted_values
 from chaosblink.runs import evidence
-from chaosblink.state import nearest, unwritable
-from chaosblink.version import commit
+from chaosblink.system import subject, text_files
+from chaosblink.system.environment import SUMMARY_FOLLOWS
+from chaosblink.system.locations import RUNS
+from chaosblink.system.redaction import redacted, redacted_values
+from chaosblink.system.state import nearest, unwritable
+from chaosblink.system.version import commit
 
 if TYPE_CHECKING:
-    from chaosblink.report.earlier import Earlier
+    from chaosblink.publish.earlier import Earlier
 
 SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 """Matches an argument that may hold a secret: a setting with a telling name, or a URL with a user."""
@@ -148,9 +149,9 @@ def create(
 
 def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
+    from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.reruns import AGAIN
-    from chaosblink.report.outcome import decide
-    from chaosblink.report.publish import print_table, publish
+    from chaosblink.publish.outputs import print_table, publish
 
     if context := click.get_current_context(silent=True):
         context.meta.setdefault(_FIRST_RUN, folder)

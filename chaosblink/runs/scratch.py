@@ -16,13 +16,13 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Instance, PlatformError, one_line
-from chaosblink.interrupts import undisturbed
-from chaosblink.judgement.checkers.round_facts import _Unseen
-from chaosblink.maintenance import _sight
+from chaosblink.maintenance import sight
 from chaosblink.platforms import Target
+from chaosblink.recording.round_facts import _Unseen
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
 from chaosblink.runs.streams import Streams
+from chaosblink.system.interrupts import undisturbed
 from chaosblink.waiting import repeated
 
 CLEAN_WITHIN_S = 45.0
@@ -86,7 +86,7 @@ def _unseen(written: list[Spec]) -> dict[str, _Unseen]:
 def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, _Unseen]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
     left: dict[str, None] = {}
-    for leader in _sight.to_read([], unseen):
+    for leader in sight.to_read([], unseen):
         servers = components.of(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
         for note in (note for spec in written for note in ledger.notes_of(target, spec) if note.kind == servers.name):

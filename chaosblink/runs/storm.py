@@ -11,6 +11,7 @@ from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
 from chaosblink.components import store_for
+from chaosblink.experiments.storm_plan import Wave, draw, left_out, victims_of
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
@@ -20,7 +21,6 @@ from chaosblink.platforms import PlatformError, Target, in_cluster, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.selectors import SEED
 from chaosblink.runs import rates
-from chaosblink.runs.storm_plan import Wave, draw, left_out, victims_of
 
 __all__ = ["storm"]
 

@@ -22,9 +22,8 @@ from typing import Any
 from chaosblink.clients import locust, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
-from chaosblink.companions.companion import Companion
 from chaosblink.components import KNOWN, store_for
-from chaosblink.environment import DESCRIPTION
+from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import APPLICATIONS, ARRIVALS, UNANSWERED, Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.clients import STOCK_PAUSE_MS
 from chaosblink.judgement.checkers.facts import names
@@ -33,11 +32,12 @@ from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Instance, Target
 from chaosblink.runs import ledger, specs
-from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.headroom import Headroom
 from chaosblink.runs.own_trouble import Lookout, with_room
 from chaosblink.runs.rates import HALF, Rates, of_run
 from chaosblink.runs.watch import Unwell, Watch
+from chaosblink.system.child_process import Companion
+from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import Timeout, until
 
 STARTS_WITHIN = 60.0

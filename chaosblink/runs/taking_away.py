@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from chaosblink import _traits
 from chaosblink.activities import detects_in_s, failing, inject_fault
 from chaosblink.components.other_servers import PREFIX
 from chaosblink.history import STILL_AWAY
@@ -17,11 +16,12 @@ from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target, open_target, selectors
+from chaosblink.platforms.file.server_keys import ACCEPTED, GROUPS
 from chaosblink.platforms.hosts.other_servers import machine_of
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.platforms.server_keys import ACCEPTED, GROUPS
 from chaosblink.probes import LONGEST_FAILOVER_S
-from chaosblink.schemas import did_you_mean
+from chaosblink.recording import traits as recording_traits
+from chaosblink.system.schemas import did_you_mean
 
 
 def take_away(
@@ -32,15 +32,17 @@ def take_away(
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """
     with failing():
-        if not _traits.of(fault).done:
-            able = [name for name, traits in _traits.of_engine().items() if traits.done]
+        if not recording_traits.of(fault).done:
+            able = [name for name, traits in recording_traits.of_engine().items() if traits.done]
             raise PlatformError(f"take_away: fault takes {', '.join(able)}, not {fault!r}")
         target = open_target()
         chosen = members(target, group) if group else selectors.resolve(target, victim)
         if whole_machine:
             machines = {_machine(target, each) for each in chosen}
             chosen = [each for each in target.instances() if _machine(target, each) in machines]
-    return [inject_fault(fault, selector_of(batch), ttl, **_traits.of(fault).lasting) for batch in _batches(chosen)]
+    return [
+        inject_fault(fault, selector_of(batch), ttl, **recording_traits.of(fault).lasting) for batch in _batches(chosen)
+    ]
 
 
 def stays_away(seconds: float) -> float:

@@ -16,9 +16,9 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import kind_of, store_of
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Target
 from chaosblink.runs import ledger, rates, scratch
+from chaosblink.system.interrupts import undisturbed
 
 TRIES = 3
 """The operations of each path. More could lock a user out, if the password is wrong."""

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field, replace
 from math import comb
 from statistics import median
 
-from chaosblink.judgement._releases import rate_in
-from chaosblink.redaction import may_be_same
+from chaosblink.recording.releases import rate_in
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
 from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
+from chaosblink.system.redaction import may_be_same
 
 WORSE, BROKEN, BETTER, NEW, NOT_RUN = "worse", "newly broken", "better", "new", "not run"
 UNCLEAR, TOO_FEW, SAME = "not comparable", "too few rounds", "no change found"

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.signoff.keys import NAMESPACE, ssh_keygen
-from chaosblink.subject import _git
+from chaosblink.system.subject import _git
 
 GIT_SETTING = "gpg.ssh.allowedSignersFile"
 KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")

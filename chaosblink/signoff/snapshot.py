@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from chaosblink import text_files
 from chaosblink.judgement.promises import is_cluster
-from chaosblink.redaction import redacted_values
+from chaosblink.system import text_files
+from chaosblink.system.redaction import redacted_values
 
 FIGURES, BASELINE = "figures.json", "baseline.json"
 """In a run's folder: its own snapshot, and that of the run it is compared with."""

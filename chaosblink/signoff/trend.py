@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink import text_files
 from chaosblink.signoff.snapshot import Snapshot, headline_of, other_rates, other_versions, started
+from chaosblink.system import text_files
 
 TREND = "trend.jsonl"
 """In a run's folder: the runs that its page shows, itself last."""

@@ -14,8 +14,8 @@ from typing import Any, NoReturn
 
 import pytest
 
-from . import _steps, command, conclusion
-from ._maintenance import EXPERIMENT, READY, Maintenance
+from . import command, conclusion, steps
+from .maintenance import EXPERIMENT, READY, Maintenance
 from .result import Result
 
 __tracebackhide__ = True
@@ -47,7 +47,7 @@ class _Fault:
         self.victims: list[str] = []
         """The servers that it has hit."""
 
-    def _await_service(self) -> _steps.Steps:
+    def _await_service(self) -> steps.Steps:
         answer = self._run.folder / _UNSERVED
         yield from self._run._await(answer.exists)
         if not answer.exists():
@@ -76,7 +76,7 @@ class Fault(_Fault):
 
     def wait_until_served(self) -> None:
         """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
-        _steps.run(self._await_service())
+        steps.run(self._await_service())
 
 
 class AsyncFault(_Fault):
@@ -84,7 +84,7 @@ class AsyncFault(_Fault):
 
     async def wait_until_served(self) -> None:
         """Wait as `Fault.wait_until_served` does, while the event loop keeps running."""
-        await _steps.run_async(self._await_service())
+        await steps.run_async(self._await_service())
 
 
 class Chaos:
@@ -116,14 +116,14 @@ class Chaos:
             return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
         with ExitStack() as stack:
             arguments = ["--rounds=1", *self._options(), *([] if rounds is None else [f"--rounds={rounds}"])]
-            run = _steps.run(self._start(stack, [*arguments, "--", name], block=False))
-            return _steps.run(self._finish(run))
+            run = steps.run(self._start(stack, [*arguments, "--", name], block=False))
+            return steps.run(self._finish(run))
 
-    def during(self, experiment: str | os.PathLike[str]) -> _steps.Block[Fault, AsyncFault]:
+    def during(self, experiment: str | os.PathLike[str]) -> steps.Block[Fault, AsyncFault]:
         """Run one round, enter the block once its fault has hit, and keep the fault until the block ends."""
-        return _steps.Block(lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault))
+        return steps.Block(lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault))
 
-    def _during(self, experiment: str, kind: type[_Fault]) -> _steps.Steps:
+    def _during(self, experiment: str, kind: type[_Fault]) -> steps.Steps:
         if self._under_way:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
@@ -139,11 +139,11 @@ class Chaos:
             if expired and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
-    def watch(self) -> _steps.Block[Maintenance, Maintenance]:
+    def watch(self) -> steps.Block[Maintenance, Maintenance]:
         """Run one round in which the block takes the place of the fault. It is entered once all clients are served."""
-        return _steps.Block(lambda _is_async: self._watch())
+        return steps.Block(lambda _is_async: self._watch())
 
-    def _watch(self) -> _steps.Steps:
+    def _watch(self) -> steps.Steps:
         if self._under_way:
             pytest.skip("chaos.watch needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:

@@ -17,7 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import IO, Any
 
-from . import _steps
+from . import steps
 
 OUTPUT, REFUSED = "output.log", "refused"
 """What a command printed, in its folder, and the sign in the session's folder that one could not start."""
@@ -109,7 +109,7 @@ class Command:
 
     def wait(self, condition: Callable[[], object] = bool) -> bool:
         """Wait for a condition or the run's end, and return whether the run goes on. A run has its own deadlines."""
-        return _steps.run(self._await(condition))
+        return steps.run(self._await(condition))
 
     def _await(self, condition: Callable[[], object] = bool) -> Generator[None, None, bool]:
         while self.process.poll() is None and not condition():

@@ -60,9 +60,9 @@ def conclude(
 
 def record(folder: Path, reports: list[pytest.TestReport]) -> None:
     """Store the tests' results in the folder of the `chaosblink run` whose process this is."""
-    from chaosblink.runs import _test_session
+    from chaosblink.runs import pytest_session
 
-    _test_session.record(folder, list(_tests(reports)))
+    pytest_session.record(folder, list(_tests(reports)))
 
 
 def _joined(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:

@@ -51,7 +51,7 @@ class Result:
     ) -> None:
         """Without the JSON's `content`, the engine reads the folder; `verdicts` select an experiment of a live run."""
         if content is None:
-            from chaosblink.report._result import result
+            from chaosblink.publish.result import result
 
             content = result(folder, verdicts)
         self._content = content

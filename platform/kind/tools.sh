@@ -56,7 +56,7 @@ from_pinned_package() {
   # In an installed package, the root is the environment's lib/python3.N/site-packages/chaosblink/data.
   for python in python3 "$root"/.tox/*/bin/python "$root/../../../../../bin/python"; do
     "$python" -c 'import blinkchamber, rattler' 2>/dev/null || continue
-    "$python" -m blinkchamber.chart._conda_package "${PINNED%#*}" "${PINNED#*#}" "$PWD" \
+    "$python" -m blinkchamber.chart.conda_package "${PINNED%#*}" "${PINNED#*#}" "$PWD" \
       <<<"${CHAOSBLINK_CONDA_FORGE:-conda-forge}" && cp "files/bin/$1" .
     return
   done

@@ -24,7 +24,7 @@ from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.redis.server import connection
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay
 

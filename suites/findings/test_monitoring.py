@@ -19,7 +19,7 @@ from blinkchamber.conformance.wire import fires, names, samples
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 
 scratch_servers = pytest.mark.xdist_group("monitoring")

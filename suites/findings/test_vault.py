@@ -18,7 +18,7 @@ from blinkchamber.conformance.wire import wire
 from blinkchamber.local import preflight
 from chaosblink.components import https
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 from chaosblink.waiting import Timeout, until
 
 lone_server = pytest.mark.xdist_group("lone-vault")

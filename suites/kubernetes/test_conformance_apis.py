@@ -11,8 +11,8 @@ from blinkchamber import helm
 from blinkchamber.cluster import chart_names
 from blinkchamber.conformance import cluster
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.platforms import Target
+from chaosblink.system import yaml_files
 
 pytestmark = pytest.mark.only_on("kubernetes", "API versions are Kubernetes' own")
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from chaosblink import components
-from chaosblink.components.conformance import apply_rules
-from chaosblink.judgement._forecast import WORKS, forecasts
-from chaosblink.judgement.rule_results import OFF, PASS, RuleResult
+from chaosblink.conformance.live import apply_rules
+from chaosblink.judgement.forecast import WORKS, forecasts
 from chaosblink.platforms import Target
+from chaosblink.recording.rule_results import OFF, PASS, RuleResult
 from chaosblink.waiting import until
 
 SETTLES_WITHIN_S = 90

@@ -11,10 +11,10 @@ from redis.exceptions import AuthenticationError, ReadOnlyError
 
 from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import deployed, does_not_apply
-from chaosblink.components.conformance import apply_rules
-from chaosblink.judgement.rule_results import PASS
+from chaosblink.conformance.live import apply_rules
 from chaosblink.platforms import Instance, Target, name_at
 from chaosblink.products.redis.server import connection
+from chaosblink.recording.rule_results import PASS
 from chaosblink.waiting import until
 
 DISTURBED = 3

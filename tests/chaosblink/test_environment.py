@@ -13,7 +13,7 @@ import pytest
 import requests
 from hvac import utils as hvac
 
-from chaosblink import environment, terminal
+from chaosblink.system import environment, terminal
 
 HOSTILE = {
     "ALL_PROXY": "socks://127.0.0.1:1080",
@@ -83,15 +83,14 @@ def test_a_process_with_a_local_platform_uses_no_proxy() -> None:
 
 @pytest.mark.parametrize("how", [{"PYTHONIOENCODING": "ascii"}, {terminal.ENCODING: "ascii"}])
 def test_any_text_is_printed_on_a_terminal_without_unicode(how: dict[str, str]) -> None:
-    script = "from chaosblink.terminal import use_utf8; use_utf8(); print('\u2713 \u2717 a\u2013b \u4f1a')"
+    script = "from chaosblink.system.terminal import use_utf8; use_utf8(); print('\u2713 \u2717 a\u2013b \u4f1a')"
     done = subprocess.run([sys.executable, "-c", script], env=how, capture_output=True, check=True)
     assert done.stdout == b"ok no a-b ?\n"
 
 
 def test_files_are_utf8_whatever_the_locale(tmp_path: Path) -> None:
-    script = (
-        "from pathlib import Path; from chaosblink.terminal import *; use_utf8(); Path('file').write_text(chr(10003))"
-    )
+    script = "from pathlib import Path; from chaosblink.system.terminal import *;"
+    script += "use_utf8(); Path('file').write_text(chr(10003))"
     ascii_alone = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
     subprocess.run([sys.executable, "-c", script], env=ascii_alone, cwd=tmp_path, check=True)
     assert (tmp_path / "file").read_bytes() == chr(10003).encode()

@@ -4,11 +4,12 @@ import json
 
 import pytest
 
-from chaosblink import redaction, text_files
+from chaosblink.experiments import plan
 from chaosblink.history import Event, write_lines
-from chaosblink.platforms import urls
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.runs import evidence, plan
+from chaosblink.platforms.file import urls
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.runs import evidence
+from chaosblink.system import redaction, text_files
 
 SECRET = "Example20Word"
 

@@ -4,9 +4,9 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cli import deploy
-from chaosblink import scalars, yaml_files
 from chaosblink.cli import main
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
+from chaosblink.system import scalars, yaml_files
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.ownership import give_back
+from chaosblink.system.ownership import give_back
 
 PERSON = 54321
 

@@ -2,7 +2,7 @@
 
 import click
 
-from chaosblink.terminal import aligned
+from chaosblink.system.terminal import aligned
 
 
 def test_colours_and_wide_characters_do_not_shift_a_column():

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.text_files import FileError, read_json, read_text, write_text
-from chaosblink.yaml_files import read_yaml
+from chaosblink.system.text_files import FileError, read_json, read_text, write_text
+from chaosblink.system.yaml_files import read_yaml
 
 TEXT = "title: Größe\ntags: [a]\n"
 MEANT = {"title": "Größe", "tags": ["a"]}
@@ -35,7 +35,7 @@ def test_a_file_means_the_same_however_it_was_saved(tmp_path, content):
 
 def test_the_locale_does_not_matter(tmp_path):
     (tmp_path / "file.yaml").write_text(TEXT, encoding="utf-8")
-    code = "import sys; from chaosblink.yaml_files import *; print(ascii(read_yaml(Path(sys.argv[1]))))"
+    code = "import sys; from chaosblink.system.yaml_files import *; print(ascii(read_yaml(Path(sys.argv[1]))))"
     environment = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
     done = subprocess.run(
         [sys.executable, "-c", code, str(tmp_path / "file.yaml")], env=environment, capture_output=True, text=True

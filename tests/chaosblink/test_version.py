@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import subject, version
 from chaosblink.instances import PlatformError
+from chaosblink.system import subject, version
 
 
 @pytest.fixture(autouse=True)
@@ -19,12 +19,12 @@ def _no_pod(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def commit_of(checkout: Path) -> str:
-    return str(runpy.run_path(str(checkout / "chaosblink/version.py"))["commit"]())
+    return str(runpy.run_path(str(checkout / "chaosblink/system/version.py"))["commit"]())
 
 
 def copied(folder: Path) -> Path:
-    (folder / "chaosblink").mkdir(parents=True)
-    shutil.copy(version.__file__, folder / "chaosblink")
+    (folder / "chaosblink/system").mkdir(parents=True)
+    shutil.copy(version.__file__, folder / "chaosblink/system")
     return folder
 
 
@@ -42,7 +42,7 @@ def test_a_checkout_names_its_commit_and_what_differs_from_it(tmp_path: Path) ->
     assert commit_of(checkout) == head
     (checkout / "notes").write_text("not of the repository")
     assert commit_of(checkout) == head
-    file, named = checkout / "chaosblink/version.py", []
+    file, named = checkout / "chaosblink/system/version.py", []
     original = file.read_text()
     for change in ("# one", "# two", "# one"):
         file.write_text(original + change)

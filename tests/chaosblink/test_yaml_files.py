@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 import chaosblink
-from chaosblink import yaml_files
-from chaosblink.text_files import FileError
+from chaosblink.system import yaml_files
+from chaosblink.system.text_files import FileError
 
 
 def nested(levels: int, form: str = "[{}]") -> str:

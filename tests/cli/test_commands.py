@@ -11,8 +11,9 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber import cli as own_cli
-from chaosblink import REINSTALL, cli, plugins
+from chaosblink import REINSTALL, cli
 from chaosblink.cli import help_page
+from chaosblink.system import plugins
 
 OF_ITS_OWN = "deploy"
 """The command line behind scripts/deploy-umbrella.sh."""

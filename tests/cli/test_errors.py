@@ -25,8 +25,8 @@ from click.testing import CliRunner, Result
 from chaosblink.cli import errors
 from chaosblink.cli.errors import CommandLine, foreseen
 from chaosblink.instances import PlatformError
-from chaosblink.locations import ROOT
 from chaosblink.platforms.redaction import without_secrets
+from chaosblink.system.locations import ROOT
 from chaosblink.waiting import Timeout, until
 
 CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 from blinkchamber.cli import platform_commands
 from blinkchamber.local.layout import Layout, environment, load_values
 from chaosblink.cli import main
-from chaosblink.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ import pytest
 
 from blinkchamber.cli import doctor
 from chaosblink.cli.errors import foreseen
-from chaosblink.limits import allowed_cores
-from chaosblink.locations import ROOT
+from chaosblink.system.limits import allowed_cores
+from chaosblink.system.locations import ROOT
 from tests.support.synthetic_run import build
 
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components import ALL
-from chaosblink import components, plugins
+from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
@@ -31,6 +31,7 @@ from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.vault.writer import VaultRoute
+from chaosblink.system import plugins
 
 PORT = 17480
 WITHIN_S = 1.0

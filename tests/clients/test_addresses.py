@@ -17,10 +17,10 @@ import aiohttp
 import pytest
 import uvloop
 
+from chaosblink.clients.address_book import update_instances
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.companions.address_book import update_instances
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, cut_off
 from chaosblink.products.redis.link import RedisRoute

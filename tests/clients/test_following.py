@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from blinkchamber.runs.extras import PlatformExtras
+from chaosblink.clients.address_book import current, follow, read_book, update_instances
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import Spec
-from chaosblink.companions.address_book import current, follow, read_book, update_instances
 from chaosblink.history import read_events
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.observer.watches import Watches

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.companions.forked import Forked
+from chaosblink.system.forked import Forked
 from chaosblink.waiting import until
 
 PROGRAM = """
@@ -54,7 +54,7 @@ def test_it_does_not_outlive_its_run_even_if_it_ignores_its_input(tmp_path: Path
     run = f"""
 import os, sys
 from pathlib import Path
-from chaosblink.companions.forked import Forked
+from chaosblink.system.forked import Forked
 if __name__ == "__main__":
     sys.path.insert(0, {str(tmp_path)!r})
     forked = Forked("forked_program", [], Path(os.devnull).open("wb"), {{}})
@@ -73,7 +73,7 @@ def test_neither_a_long_tmpdir_nor_the_files_of_the_current_folder_matter(tmp_pa
     (long := tmp_path / ("x" * 100)).mkdir()
     (tmp_path / "secrets.py").write_text("raise SystemExit('a file of the user')")
     code = (
-        "import sys; from chaosblink.companions import forked; forked._context.set_forkserver_preload(['secrets']);"
+        "import sys; from chaosblink.system import forked; forked._context.set_forkserver_preload(['secrets']);"
         "print(forked.Forked('platform', [], sys.stderr.buffer, {}).stdout.read())"
     )
     variables = {**os.environ, "TMPDIR": str(long)}

@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import components, plugins
+from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance, PlatformError, Service
+from chaosblink.system import plugins
 from chaosblink.waiting import until
 from tests.support.clients.patient import LAST_ANSWER_MS, succeed, write
 from tests.support.servers.loopback import HERE

@@ -24,9 +24,9 @@ from psycopg.rows import dict_row
 
 from blinkchamber.locations import CHART
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, cut
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.clients.no_standby import direct, no_standby

@@ -14,7 +14,8 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.store import Demand, Obstacle, _LockedOut
 from chaosblink.components import asking
 from chaosblink.instances import Instance, Service, entrances
-from chaosblink.platforms import _rotation, logs, platform_file
+from chaosblink.platforms import logs
+from chaosblink.platforms.file import platform_file, rotation
 from chaosblink.platforms.hosts import accounts
 from chaosblink.products.postgresql import check
 from tests.support.servers.loopback import HERE, PASSWORD
@@ -27,7 +28,7 @@ def store_with(folder, name, port, url="", **settings):
     kind, copy = name.partition("-")[0], folder / "copy"
     copy.write_text(PASSWORD)
     (folder / "source").write_text((url or "{}").format("the-next-one") + "\n")
-    _rotation.note_source(str(copy), "file:source", str(folder), url and kind)
+    rotation.note_source(str(copy), "file:source", str(folder), url and kind)
     services = {kind: Service(HERE, port, settings, {"password": str(copy)})}
     return stores.of(Spec("run", str(folder), [], [Instance("one", kind, 0, HERE, port, "")], services=services), name)
 
@@ -145,7 +146,7 @@ def test_vaults_clients_take_the_new_token_and_name_an_unlisted_leader(tmp_path)
     with Vaults(tmp_path).running() as vaults:
         servers = [Instance(name, "vault", 0, *entrances(at)[0], "") for name, at in vaults.addresses.items()]
         (copy := tmp_path / "copy").write_text("revoked")
-        _rotation.note_source(str(copy), "file:token", str(tmp_path))
+        rotation.note_source(str(copy), "file:token", str(tmp_path))
         service = Service(servers[0].address, servers[0].port, {"mount": "secret", "host": HERE}, {"token": str(copy)})
         store = stores.of(Spec("run", str(tmp_path), [], servers, services={"vault": service}), "vault")
         with pytest.raises(_LockedOut, match="our token"):

@@ -35,7 +35,7 @@ PATHS = [
 A_RUN = """
 import sys, time
 from pathlib import Path
-from chaosblink.companions.companion import Companion
+from chaosblink.system.child_process import Companion
 clients = Companion("writers", [sys.executable, "-m", "chaosblink.clients", sys.argv[1]], Path(sys.argv[2]))
 time.sleep(600)
 """

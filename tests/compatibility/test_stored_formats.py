@@ -6,11 +6,11 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
+from chaosblink.experiments import experiment
 from chaosblink.injection.journal import Entry, FaultError, load
 from chaosblink.judgement.verdicts import judge
-from chaosblink.locations import EXPERIMENTS
 from chaosblink.platforms import DEFAULT_NAME
-from chaosblink.runs import experiment
+from chaosblink.system.locations import EXPERIMENTS
 
 
 def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(earlier_run):

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.judgement.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
-from chaosblink.report._clusters import Clusters
-from chaosblink.report._readiness import Readiness
+from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
+from chaosblink.report.clusters import Clusters
+from chaosblink.report.readiness import Readiness
 
 
 def result(status, step=None, question="", **more):

@@ -7,14 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.components import conformance
 from chaosblink.components.questions import Answer
 from chaosblink.components.rules import TAKEOVER, NotUnderstood, Rule, Step, Successor, not_understood
+from chaosblink.conformance import live
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import _readiness as in_a_round
-from chaosblink.platforms import platform_file
-from chaosblink.report._clusters import Clusters
-from chaosblink.report._readiness import Readiness
+from chaosblink.judgement.checkers import readiness as in_a_round
+from chaosblink.platforms.file import platform_file
+from chaosblink.report.clusters import Clusters
+from chaosblink.report.readiness import Readiness
 from tests.support.user_commands import written
 
 HOOK = [NotUnderstood("hook", "db1", "it may refuse"), NotUnderstood("hook", "db2", "it may refuse")]
@@ -30,7 +30,7 @@ def readiness(*said, off=None):
         is_endpoint=False,
         component=SimpleNamespace(leading=""),
     )
-    result = replace(conformance._judged(rule, [servers], (), off or {}), store="db")
+    result = replace(live._judged(rule, [servers], (), off or {}), store="db")
     return Readiness([result], ["db1"], "", datetime.datetime.now().astimezone(), 1.0)
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.components import _discovery
+from chaosblink.discovery import members
 from chaosblink.instances import Instance
 
 HOSTS = {"db1": "10.0.0.1", "db1.example.org": "10.0.0.1", "primary.example.org": "10.0.0.1", "db1.proxy": "10.0.0.9"}
@@ -22,5 +22,5 @@ HOSTS = {"db1": "10.0.0.1", "db1.example.org": "10.0.0.1", "primary.example.org"
     ],
 )
 def test_a_service_is_tied_only_by_the_servers_own_names(entrances, is_tied, monkeypatch):
-    monkeypatch.setattr(_discovery, "_addresses", lambda host: {HOSTS.get(host, host)})
-    assert _discovery.is_tied_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances) == is_tied
+    monkeypatch.setattr(members, "_addresses", lambda host: {HOSTS.get(host, host)})
+    assert members.is_tied_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances) == is_tied

@@ -4,9 +4,9 @@ import re
 from pathlib import Path
 
 from chaosblink import components
-from chaosblink.components.conformance import rules_of
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.runs import resolver
+from chaosblink.conformance.live import rules_of
+from chaosblink.experiments import resolver
+from chaosblink.platforms.file.platform_file import Parts
 
 KINDS = ("postgresql", "pooler", "redis", "sentinel", "vault")
 RULES = [rule for kind in KINDS for rule in rules_of(components.KNOWN[kind])]

@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from defects import catalog
 from tests.support.recordings.gold import PROMISES, _finding
 from tests.support.recordings.gold import gold as gold

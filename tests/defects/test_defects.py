@@ -11,11 +11,11 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.locations import CHART, SUITES
+from chaosblink.experiments.methods import completed
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.locations import ROOT
-from chaosblink.methods import completed
-from chaosblink.yaml_files import read_yaml
+from chaosblink.system.locations import ROOT
+from chaosblink.system.yaml_files import read_yaml
 from defects import __main__ as runner
 from defects import catalog, false_alarms, planting
 from tests.support.synthetic_run import build

@@ -16,7 +16,7 @@ from chaosblink import faults
 from chaosblink.faults import FaultError
 from chaosblink.faults.effect import Effect, snapshot
 from chaosblink.history import read_events
-from chaosblink.injection import _lapses, driver, journal
+from chaosblink.injection import driver, ended_early, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
@@ -71,7 +71,7 @@ def test_kill_of_all_kills_all(target: ProcessTarget) -> None:
 def test_a_killed_instance_is_residue_until_it_is_started(
     target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults._nearby.RESTART_S", 0.3)
+    monkeypatch.setattr("chaosblink.faults.local_verbs.RESTART_S", 0.3)
     effect = _inject(target, "kill")
     assert faults.of("kill", target).residue(effect.victims) == [f"{effect.victims[0].instance} is down"]
     assert len(driver.rollback(target)) == 1
@@ -232,7 +232,7 @@ def test_a_freeze_lapses_only_if_the_same_life_goes_on(target, tmp_path, monkeyp
         until(lambda: not any(map(_lives, thawed.processes)), 10, "it is gone")
     if meddling == "restart":
         target.start(next(each for each in target.instances() if each.name == thawed.instance))
-    _lapses.record(target)
+    ended_early.record(target)
     driver.rollback(target)
     events = [event.data for event in read_events(tmp_path / "timeline.jsonl")]
     assert [each["victims"] for each in events if each["event"] == "lapsed"] == ([[thawed.instance]] if lapses else [])

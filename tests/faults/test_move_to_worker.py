@@ -14,11 +14,11 @@ from chaoslib.exceptions import InterruptExecution
 from blinkchamber import probes
 from blinkchamber.cluster import move_to_worker
 from blinkchamber.runs.extras import PlatformExtras
+from chaosblink.experiments import experiment
+from chaosblink.experiments.options import Options
 from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError
-from chaosblink.runs import experiment
 from chaosblink.runs import round as rounds
-from chaosblink.runs.options import Options
 
 
 @pytest.fixture

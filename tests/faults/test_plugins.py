@@ -10,9 +10,10 @@ import pytest
 from chaoslib.exceptions import ActivityFailed
 
 import chaosblink
-from chaosblink import actions, arguments, faults, plugins, probes
-from chaosblink.injection import driver, guardian, journal
+from chaosblink import actions, faults, probes
+from chaosblink.injection import arguments, driver, guardian, journal
 from chaosblink.injection.injection import inject
+from chaosblink.system import plugins
 
 MODULE = """
 from chaosblink.faults import Driver

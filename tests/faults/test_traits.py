@@ -5,10 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import _traits, faults, plugins
+from chaosblink import faults
 from chaosblink.faults.kill import Kill
 from chaosblink.history import Event
-from chaosblink.judgement._fault_traits import traits_of
+from chaosblink.judgement.fault_traits import traits_of
+from chaosblink.recording import traits
+from chaosblink.system import plugins
 
 
 def bitten(**data):
@@ -17,7 +19,7 @@ def bitten(**data):
 
 @pytest.mark.parametrize("name", faults.names())
 def test_a_round_of_an_earlier_release_gets_the_same_traits_from_the_name(name):
-    assert traits_of(bitten(fault=name, **_traits.for_timeline(name))) == traits_of(bitten(fault=name))
+    assert traits_of(bitten(fault=name, **traits.for_timeline(name))) == traits_of(bitten(fault=name))
 
 
 def test_recorded_traits_count_although_the_fault_is_not_installed():
@@ -32,21 +34,21 @@ def test_the_name_decides_without_readable_traits(stored):
 
 
 def test_a_subclass_does_not_inherit_the_consent_to_its_base(monkeypatch):
-    assert _traits.of("kill").basic
+    assert traits.of("kill").basic
     monkeypatch.setattr(plugins, "load", lambda *_: type("Wipe", (Kill,), {}))
-    assert not _traits.of("kill").basic
+    assert not traits.of("kill").basic
 
 
 def test_agents_and_rights_cover_the_released_faults():
     further = {"delay": "delay", "power-off": "power-off", "switchover": "hand-over"}
     usual = {"full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk"}
-    assert set(_traits.of_agents()) == usual | set(further)
-    assert _traits.rights() == further | {"drain": "drain", "pod-delete": "pod-delete", "rolling-restart": "pod-delete"}
+    assert set(traits.of_agents()) == usual | set(further)
+    assert traits.rights() == further | {"drain": "drain", "pod-delete": "pod-delete", "rolling-restart": "pod-delete"}
 
 
 def test_no_module_lists_faults_by_name():
     """The verbs share their names with four faults. Earlier releases stored only names, so their reader has a list."""
-    engine, beyond_verbs = Path(_traits.__file__).parent, {*faults.names()} - {"kill", "stop", "pause", "isolate"}
+    engine, beyond_verbs = Path(traits.__file__).parent, {*faults.names()} - {"kill", "stop", "pause", "isolate"}
     listing = set()
     for file in engine.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text("utf-8"))):
@@ -54,4 +56,4 @@ def test_no_module_lists_faults_by_name():
             named = {item.value for item in items if isinstance(item, ast.Constant)} & {*faults.names()}
             if len(named) > 1 and named & beyond_verbs:
                 listing.add(file.relative_to(engine).as_posix())
-    assert listing == {"judgement/_releases.py"}
+    assert listing == {"recording/releases.py"}

@@ -29,7 +29,7 @@ from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, digest
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.injection.fake_engine import FakeEngine

@@ -22,11 +22,12 @@ from chaosblink.instances import Service
 from chaosblink.observer import agent_cpu
 from chaosblink.observer.processes import Process
 from chaosblink.observer.spec import AgentCpu
-from chaosblink.platforms import PlatformError, processes
+from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME, Credentials, Reply, digest
-from chaosblink.state import write_private
+from chaosblink.system import processes
+from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 from tests.support.injection.agent import Cluster, Cuts
 

@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.judgement import inventory, own_tests
+from chaosblink.judgement import own_tests
+from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.verdicts import WHOLE, write_verdicts
-from chaosblink.report import circumstances
+from chaosblink.recording import inventory
 from chaosblink.runs import evidence
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
 from tests.support.synthetic_run import build
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.judgement._late_rules import Rule, Timing, decide
+from chaosblink.judgement.late_rules import Rule, Timing, decide
 
 MANUAL = {
     "within its bound, on any machine": (Timing("pass", "pass", no_idle_cpu=True), "pass"),

@@ -7,12 +7,12 @@ import pytest
 
 from chaosblink.history import OWN_LOAD, Arrival
 from chaosblink.judgement import attempts
-from chaosblink.judgement._impact import measured
-from chaosblink.judgement.checkers._sent_load import shortfall
+from chaosblink.judgement.checkers.sent_load import shortfall
+from chaosblink.judgement.impact import measured
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.verdicts import check_rounds, judge_experiment
-from chaosblink.report._overview import stated_load
+from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.report.overview import stated_load
 from tests.support.synthetic_history import T0, a_round, around
 from tests.support.synthetic_scenarios import MS, SECOND
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.judgement._outcome_rules import Case, Rule, RunFailure, decide
+from chaosblink.judgement.deciding.outcome_rules import Case, Rule, RunFailure, decide
 
 KEPT, BROKEN, UNKNOWN, NOT_RUN = Case("pass"), Case("fail"), Case("unknown"), Case("not run")
 LATE, NOT_TIMED = Case("fail", only_late=True), Case("not timed", only_late=True)

@@ -13,8 +13,8 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers.leaders import roles_by_store
 from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round
 from chaosblink.judgement.verdicts import judge
-from chaosblink.report import summary
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
+from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold
 from tests.support.synthetic_breakage import BREAKAGES, Recording

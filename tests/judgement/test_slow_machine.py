@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from blinkchamber.runs.run import run
+from chaosblink.experiments.options import Options
 from chaosblink.history import Event, Operation
 from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.early_rounds import allowance
-from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment
 from chaosblink.platforms import PlatformError
-from chaosblink.runs.options import Options
+from chaosblink.recording.recorded_run import Run, RunExperiment
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.synthetic_scenarios import MS, SECOND
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.judgement._unwell import UNWELL
+from chaosblink.judgement.failed_baseline import UNWELL
 from tests.support.recordings.late_times import NORMAL, judged, promise
 from tests.support.recordings.service import PATH, recorded
 

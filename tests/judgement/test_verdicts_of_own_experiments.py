@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.judgement.verdicts import judge
-from chaosblink.report import summary
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.releases import RULES
+from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import BREAKAGES
 from tests.support.synthetic_scenarios import POSTGRESQL, SECOND

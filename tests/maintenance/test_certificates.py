@@ -8,9 +8,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink import certificates
 from chaosblink.instances import Service
-from chaosblink.platforms import _rotation, logs
+from chaosblink.platforms import logs
+from chaosblink.platforms.file import rotation
+from chaosblink.system import certificates
 
 
 def issued():
@@ -30,13 +31,13 @@ def service(tmp_path):
     for name, value in values.items():
         (tmp_path / name).write_text(value)
         Path(files[name]).write_text(value)
-        _rotation.note_source(files[name], f"file:{name}", str(tmp_path))
+        rotation.note_source(files[name], f"file:{name}", str(tmp_path))
     return Service(files=files)
 
 
 def replace(service, name, text):
     Path(service.ca_file).with_name(name).write_text(text)
-    _rotation.renew_certificates(service)
+    rotation.renew_certificates(service)
 
 
 def test_a_new_ca_is_added_once_its_file_is_complete(service):

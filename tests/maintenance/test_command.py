@@ -9,11 +9,11 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.environment import MAILBOX
+from chaosblink.experiments import maintenance_definition, resolver
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.maintenance import command, definition, output
-from chaosblink.runs import resolver
-from chaosblink.runs.options import Options
+from chaosblink.maintenance import command, output
+from chaosblink.system.environment import MAILBOX
 from chaosblink.waiting import until
 from tests.support.recordings.maintenance import RUN, sent
 
@@ -112,4 +112,4 @@ def test_a_command_that_cannot_start_is_refused_first(words, said):
 def test_no_option_repeats_a_maintenance(repeat, tmp_path, monkeypatch):
     monkeypatch.setenv(MAILBOX, str(tmp_path))
     with pytest.raises(PlatformError, match="only once"):
-        resolver.choose(Options((definition.NAME,), **repeat))
+        resolver.choose(Options((maintenance_definition.NAME,), **repeat))

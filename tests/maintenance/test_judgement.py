@@ -5,12 +5,14 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.experiments import maintenance_definition
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
-from chaosblink.judgement._one_round import _finding
-from chaosblink.judgement.checkers import _unseen, checker
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import unseen as checkers_unseen
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.maintenance import _sight, definition
-from chaosblink.report._overview.maintenance import watched
+from chaosblink.judgement.one_round import _finding
+from chaosblink.maintenance import sight
+from chaosblink.report.overview.maintenance import watched
 
 TENTH = 100_000_000
 PATH = "postgresql/persistent"
@@ -98,16 +100,16 @@ LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
 
 
 def judged(recorded, unseen, name, bound, **arguments):
-    promise = replace(definition._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
-    excused = _unseen.locked_out(recorded.operations, unseen)
+    promise = replace(maintenance_definition._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
+    excused = checkers_unseen.locked_out(recorded.operations, unseen)
     return _finding(replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {})
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [((), "pass"), ((199,), "fail"), (range(200), "unknown")])
 def test_the_writes_are_looked_for_where_the_service_has_moved(lost, verdict):
     made = recording(lost=lost)
-    made.patient = _unseen.without_bypasses([write(500, "old", "postgresql/patient-direct")], MOVED, made.t0)
-    made.final_reads = [_sight.doubted(made.final_reads[0], MOVED, made.operations[:100])]
+    made.patient = checkers_unseen.without_bypasses([write(500, "old", "postgresql/patient-direct")], MOVED, made.t0)
+    made.final_reads = [sight.doubted(made.final_reads[0], MOVED, made.operations[:100])]
     assert judged(made, MOVED, "durability", 0, stores="postgresql", copies={"postgresql": 2}).verdict == verdict
     assert judged(made, MOVED, "leaders_take_turns", 0, stores="postgresql").why == "it has moved to green"
 

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from blinkchamber.local.layout import load_values
 from chaosblink import cli
-from chaosblink.runs import experiment
+from chaosblink.experiments import experiment
 from nightly import nights, page, parts, results, steps
 from nightly.parts import CHAOSBLINK, Experiments, Size
 from nightly.rules import Rule

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink import version
 from chaosblink.signoff.files import SIGNATURE
+from chaosblink.system import version
 from chaosblink.waiting import until
 from nightly import nights, steps
 from nightly.parts import PARTS, Experiments, Part, Step

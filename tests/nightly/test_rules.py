@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from nightly import rules
 from nightly.parts import Size
 from nightly.rules import FAILED, INCOMPLETE, PASSED, Reply, Rule, Scope

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from chaosblink.platforms import processes
+from chaosblink.system import processes
 from chaosblink.waiting import until
 
 

@@ -14,13 +14,14 @@ import psutil
 import pytest
 from click.testing import CliRunner
 
-from chaosblink import components, plugins, redaction
+from chaosblink import components
 from chaosblink.cli import main
 from chaosblink.injection import driver, journal
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.runs import run_folder
-from chaosblink.text_files import FileError
+from chaosblink.system import plugins, redaction
+from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
 from tests.support.user_commands import chaosblink, holds, in_use, inject, is_proven, one_round, written

@@ -8,7 +8,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.certificates import builder, private_pem
+from chaosblink.system.certificates import builder, private_pem
 from tests.support.rule_checks import Rules
 from tests.support.servers.patroni_servers import MISSING
 from tests.support.servers.postgresql_servers import on_loopback

@@ -13,11 +13,11 @@ import redis
 import requests
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.certificates import issue_files
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.platforms.path_keys import tls_context
+from chaosblink.platforms.file.path_keys import tls_context
 from chaosblink.products.redis import link, server
+from chaosblink.system.certificates import issue_files
 from tests.support.servers.loopback import authority_without_key_usage
 
 HERE, DAY = "127.0.0.1", datetime.timedelta(days=1)

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import waits
-from chaosblink.products.postgresql._failover.repmgr_conf import parsed
+from chaosblink.products.postgresql.failover.repmgr_conf import parsed
 from tests.support.servers.provider import serving
 
 REPMGR = "node_id=1\nfailover='automatic'\n#reconnect_attempts=1\nreconnect_interval = '5'\n"

@@ -10,7 +10,7 @@ from importlib.metadata import packages_distributions
 import pytest
 from packaging.requirements import Requirement
 
-from chaosblink.locations import PLATFORM, ROOT
+from chaosblink.system.locations import PLATFORM, ROOT
 from tests.support import engine_tests
 
 ENGINE, PLUG_IN = ROOT / "chaosblink", PLATFORM / "blinkchamber"

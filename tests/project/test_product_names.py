@@ -20,7 +20,7 @@ LEFT = {
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "environment.py": {"VAULT_"},
-    "runs/experiment_environment.py": {"vault", "_from_vault", "Vault"},
+    "experiments/experiment_environment.py": {"vault", "_from_vault", "Vault"},
 }
 """Where a product may still be named. Add nothing: give the product's class a method instead."""
 

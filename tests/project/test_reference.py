@@ -15,9 +15,9 @@ from click.testing import CliRunner
 from jsonschema import Draft7Validator
 
 from chaosblink.cli import main
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
+from chaosblink.system.text_files import FileError
 from chaosblink.testing import Chaos, Fault
-from chaosblink.text_files import FileError
 
 ROOT = Path(__file__).parents[2]
 REFERENCE = ROOT / "docs/reference"

@@ -3,7 +3,7 @@
 import ast
 
 from blinkchamber.locations import CHART
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 
 
 def test_every_text_that_an_entry_replaces_is_in_the_chart():

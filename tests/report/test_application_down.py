@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.history import STATES, Event, FinalRead
-from chaosblink.report import answers
-from chaosblink.report._findings.diagnosis import diagnose
+from chaosblink.report.diagnosis.causes import diagnose
 from chaosblink.report.figures import figures
+from chaosblink.report.overview import answers
 from tests.support.recordings.evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
 from tests.support.synthetic_history import SECOND, T0, a_round
 

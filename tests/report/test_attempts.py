@@ -7,12 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement import _impact, machine, promises
-from chaosblink.judgement._releases import RULES
+from chaosblink.judgement import impact, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.report import summary
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.releases import RULES
+from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold
 from tests.support.synthetic_breakage import BREAKAGES, Recording
@@ -45,4 +45,4 @@ def test_a_repeat_that_is_untimed_itself_gives_no_figure_for_the_logins():
     sound, untimed = Round("kill", 1, Path()), Round("kill", 2, Path(), {"repeats": 1, "retimes": True})
     promise = next(each for each in promises.load() if each.id == "logins-recover-with-postgresql")
     verdict = {"verdict": "pass", "not_counted": {"2": "the machine left it untimed"}}
-    assert _impact._left_out([(verdict, promise)], [sound, untimed]) == {2}
+    assert impact._left_out([(verdict, promise)], [sound, untimed]) == {2}

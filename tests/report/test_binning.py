@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaosblink.history import Event, Operation, Outcome
-from chaosblink.report import chart_round
+from chaosblink.report.graphs import chart_round
 
 MS = 1_000_000
 

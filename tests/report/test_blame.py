@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement._impact.stages import Blame, blame
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.impact.stages import Blame, blame
 
 MS = 1_000_000
 T0 = 10_000 * MS

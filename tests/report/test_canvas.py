@@ -8,8 +8,8 @@ import pytest
 from blinkchamber.metrics_chart import metrics
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report import chart_round, chart_rounds
-from chaosblink.report.canvas import NARROW, Scale
+from chaosblink.report.graphs import chart_round, chart_rounds
+from chaosblink.report.graphs.canvas import NARROW, Scale
 
 
 @pytest.mark.parametrize(

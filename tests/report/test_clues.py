@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.history import Event, write_lines
-from chaosblink.report._findings import clues
-from chaosblink.report.explanation import Spent
+from chaosblink.report.diagnosis import clues
+from chaosblink.report.diagnosis.explanation import Spent
 from chaosblink.report.figures import figures
 from tests.support.synthetic_history import T0, a_round, around
 

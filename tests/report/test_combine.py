@@ -11,8 +11,8 @@ import pytest
 from click.testing import CliRunner, Result
 
 from chaosblink.cli import main
-from chaosblink.judgement import inventory
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
+from chaosblink.recording import inventory
 from chaosblink.signoff.files import digests
 from tests.support.synthetic_run import build
 

@@ -7,12 +7,13 @@ import pytest
 
 from chaosblink.components.waits import LEADER, PROXY, Wait
 from chaosblink.history import Event, Operation
-from chaosblink.judgement._impact.downtime import downtimes
+from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.products.postgresql.waits import of_patroni
-from chaosblink.report import render, summary
-from chaosblink.report.earlier import snapshot_of
-from chaosblink.report.explanation import NOT_READ, PRICE, explained
+from chaosblink.publish.earlier import snapshot_of
+from chaosblink.publish.outputs import render
+from chaosblink.report.diagnosis.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.figures import figures
+from chaosblink.report.overview import summary
 from chaosblink.report.terminal import markdown
 from chaosblink.signoff.comparison import compare
 from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role

@@ -10,18 +10,18 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import Operation
-from chaosblink.judgement import _releases, own_tests, promises
+from chaosblink.judgement import own_tests, promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
-from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
-from chaosblink.report import answers, summary
-from chaosblink.report._overview import view
-from chaosblink.report.earlier import take
+from chaosblink.publish.earlier import take
+from chaosblink.publish.outputs import print_table, publish
+from chaosblink.recording import releases
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.report.figures import figures, measure_run
-from chaosblink.report.publish import print_table, publish
+from chaosblink.report.overview import answers, summary, view
 from chaosblink.report.terminal import markdown
 from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS
@@ -204,23 +204,23 @@ def test_so_does_a_client_library_that_hangs_while_our_writers_go_on():
     ],
 )
 def test_a_round_is_judged_by_the_rules_of_its_release(settings, release):
-    assert _releases.applies(release, settings)
-    assert not _releases.applies((0, release[1] + 1), settings)
+    assert releases.applies(release, settings)
+    assert not releases.applies((0, release[1] + 1), settings)
 
 
 def test_the_sentences_of_earlier_releases_are_still_understood():
-    first, second = _releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
+    first, second = releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
     assert (first["text"], first["needed_undo"], second["round"], second["needed_undo"]) == ("a; b", False, 3, True)
     promise = {"reason": "vault.back_within. It counts from the kill.", "in_cluster": 9}
-    assert _releases.omitted(promise) == {"on_hosts": 9, "bound_key": "vault.back_within"}
-    assert not _releases.omitted(promise | {"on_hosts": None, "bound_key": None})
-    assert _releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
-    assert _releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
+    assert releases.omitted(promise) == {"on_hosts": 9, "bound_key": "vault.back_within"}
+    assert not releases.omitted(promise | {"on_hosts": None, "bound_key": None})
+    assert releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
+    assert releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
 
 
 def test_the_cells_of_an_earlier_summary_get_their_flags():
     unmeasured = {"measured": "not measured", "promised": "8 s", "verdict": "unknown"}
     unlimited = {"measured": "up to 9 s", "promised": "nothing", "verdict": "not run", "limit": "no limit"}
-    [fault] = _releases.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
+    [fault] = releases.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
     flags = {name: (cell["is_measured"], cell["is_unlimited"]) for name, cell in fault.items()}
     assert flags == {"data": (False, False), "writes": (True, True)}

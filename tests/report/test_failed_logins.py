@@ -7,10 +7,10 @@ import pytest
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers import outage
-from chaosblink.report import answers
-from chaosblink.report._console import _cell
-from chaosblink.report._findings.diagnosis import diagnose
+from chaosblink.report.console import _cell
+from chaosblink.report.diagnosis.causes import diagnose
 from chaosblink.report.figures import figures
+from chaosblink.report.overview import answers
 from tests.support.synthetic_history import T0, a_round, around, role
 
 LATE = [("ok", 9.6), ("fail", 0.4)]

@@ -11,19 +11,20 @@ import pytest
 from rich.console import Console
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement._impact.downtime import TIMED, downtimes
-from chaosblink.judgement._impact.rulings import covers_a_writer
 from chaosblink.judgement.checkers.logins import Logins
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.deciding.outcome import tally
+from chaosblink.judgement.impact.downtime import TIMED, downtimes
+from chaosblink.judgement.impact.rulings import covers_a_writer
 from chaosblink.judgement.promises import load
-from chaosblink.judgement.recorded_run import Run, read_run
-from chaosblink.report import conditions, first_page, summary
-from chaosblink.report.answers import logins, writes
-from chaosblink.report.explanation import explained
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.report import conditions
+from chaosblink.report.diagnosis.explanation import explained
 from chaosblink.report.figures import figures
-from chaosblink.report.outcome import tally
-from chaosblink.report.publish import publish
-from chaosblink.report.strip import BOUND_AT, strip
+from chaosblink.report.overview import first_page, summary
+from chaosblink.report.overview.answers import logins, writes
+from chaosblink.report.overview.strip import BOUND_AT, strip
 from chaosblink.report.terminal import markdown, print_summary
 from chaosblink.report.verdict_view import folds
 from tests.support.rendered_page import read

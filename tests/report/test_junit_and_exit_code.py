@@ -17,13 +17,15 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.cli.options import clear_errors
+from chaosblink.experiments import experiment
+from chaosblink.experiments.options import Options
 from chaosblink.judgement import own_tests, promises, verdicts
+from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report import circumstances, known, summary
-from chaosblink.report.earlier import Earlier, snapshot_of
-from chaosblink.report.outcome import decide
-from chaosblink.runs import experiment, run
-from chaosblink.runs.options import Options
+from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.report.overview import summary
+from chaosblink.runs import run
 
 KILL, OTHER = "redis-master-kill", "vault-leader-kill"
 TIME, DATA, FAULT = "redis-writes-back", "nothing-acknowledged-is-lost", "fault-bites"

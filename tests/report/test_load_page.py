@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from blinkchamber.load import load_page
 from blinkchamber.load.steps import Operation, Step, knee
 from chaosblink.cli import main
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.rendered_page import read
 
 CAPACITY, IDLE_MS = 400.0, 10.0

@@ -9,7 +9,7 @@ import pytest
 from blinkchamber.metrics_chart import metrics
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report import chart_round
+from chaosblink.report.graphs import chart_round
 
 SECOND = 1_000_000_000
 ALERT = Event(70 * SECOND, "alert", {"alert": "RedisDown", "status": "firing"})

@@ -7,7 +7,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from chaosblink.history import APPLICATIONS, read_operations
-from chaosblink.report import summary
+from chaosblink.report.overview import summary
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call  # noqa: F401
 from tests.support.synthetic_run import build
 

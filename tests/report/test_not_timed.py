@@ -11,16 +11,16 @@ import pytest
 
 from chaosblink.history import MACHINE, Event, read_events, write_lines
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.promises import of_run
-from chaosblink.judgement.recorded_run import read_run
+from chaosblink.publish.earlier import snapshot_of
+from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.signing import _check_waivers
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.report import conditions, junit, verdict_view
 from chaosblink.report.comparison_view import lines
-from chaosblink.report.earlier import snapshot_of
-from chaosblink.report.outcome import decide
-from chaosblink.report.publish import print_table, publish
-from chaosblink.report.signing import _check_waivers
-from chaosblink.report.summary import _timed_again, read
+from chaosblink.report.overview.summary import _timed_again, read
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.signature import Decision, Waiver

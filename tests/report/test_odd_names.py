@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from chaosblink.report._clusters import Clusters
-from chaosblink.report._readiness import Readiness
+from chaosblink.report.clusters import Clusters
+from chaosblink.report.readiness import Readiness
 
 
 @pytest.mark.parametrize("name", [os.fsdecode(b"caf\xe9.yaml"), "caf\uffff.yaml", "caf\ufffe.yaml"])

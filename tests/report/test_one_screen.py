@@ -8,11 +8,10 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement import own_tests
-from chaosblink.report import summary
-from chaosblink.report._findings.broken import Broken
-from chaosblink.report._overview import stated_load
-from chaosblink.report.answers import logins
-from chaosblink.report.publish import mirror, publish, render
+from chaosblink.publish.outputs import mirror, publish, render
+from chaosblink.report.diagnosis.broken import Broken
+from chaosblink.report.overview import stated_load, summary
+from chaosblink.report.overview.answers import logins
 from chaosblink.report.terminal import print_summary
 from tests.support.rendered_page import read
 from tests.support.synthetic_history import a_round
@@ -33,7 +32,7 @@ def shown(run, tmp_path, monkeypatch, capsys):
 
     def show(faults):
         changed = replace(summary.read(run), faults=faults)
-        monkeypatch.setattr("chaosblink.report.publish._summary", lambda *_: changed)
+        monkeypatch.setattr("chaosblink.publish.outputs._summary", lambda *_: changed)
         print_summary(changed)
         page = render(mirror(run, tmp_path))
         first = read(page).text.partition("Signature")[0]

@@ -5,15 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.judgement._impact.rulings import ruling
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
-from chaosblink.report import answers
-from chaosblink.report._cells.answer import Answer
-from chaosblink.report._cells.data import with_loss
-from chaosblink.report._console import RunBar
-from chaosblink.report._findings.broken import Broken
-from chaosblink.report._findings.diagnosis import diagnose
+from chaosblink.judgement.impact.rulings import ruling
+from chaosblink.report.cells.answer import Answer
+from chaosblink.report.cells.data import with_loss
+from chaosblink.report.console import RunBar
+from chaosblink.report.diagnosis.broken import Broken
+from chaosblink.report.diagnosis.causes import diagnose
 from chaosblink.report.figures import figures
+from chaosblink.report.overview import answers
 from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.support.recordings.red_run import LOGINS, printed
 from tests.support.recordings.served import a_round, after_a_kill

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 import yaml
 
-from chaosblink.judgement._impact.rulings import word_of
-from chaosblink.judgement._outcome_rules import headline
-from chaosblink.report import junit, render
-from chaosblink.report.publish import publish, writable
+from chaosblink.judgement.deciding.outcome_rules import headline
+from chaosblink.judgement.impact.rulings import word_of
+from chaosblink.publish.outputs import publish, render, writable
+from chaosblink.report.junit import junit
 from chaosblink.report.verdict_view import NO_FIGURE, amount, scale
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
@@ -193,7 +193,7 @@ def test_a_folder_that_cannot_be_written_is_shown_elsewhere(
     good: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert writable(good) == good
-    monkeypatch.setattr("chaosblink.report.publish.os.access", lambda *_: False)
+    monkeypatch.setattr("chaosblink.publish.outputs.os.access", lambda *_: False)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     before = {file: file.read_bytes() for file in good.iterdir() if file.is_file()}
     place = writable(good)

@@ -10,10 +10,10 @@ import yaml
 from chaosblink.history import FinalRead
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.rounds import ADDED
-from chaosblink.judgement.recorded_run import Run, RunExperiment
+from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.verdicts import judge_experiment
-from chaosblink.report import circumstances, known
-from chaosblink.report.outcome import decide
+from chaosblink.recording.recorded_run import Run, RunExperiment
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP
 from tests.support.recordings.late_times import BACK, EXPERIMENT, NONE_LOST, NORMAL

@@ -14,7 +14,7 @@ from chaosblink.report.terminal import Terminal
 
 RUN = """
 from chaosblink.judgement.verdicts import Verdict
-from chaosblink.report._console import RoundLine
+from chaosblink.report.console import RoundLine
 from chaosblink.report.terminal import Terminal
 
 def verdict(sentence, word, why=""):

@@ -6,12 +6,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.experiments.options import Options
 from chaosblink.history import MACHINE, Event
 from chaosblink.instances import Service
 from chaosblink.platforms import Target
 from chaosblink.report import conditions
 from chaosblink.runs import default_load, rates, run
-from chaosblink.runs.options import Options
 
 STAND_IN, ZITADEL, NO_ARRIVALS = 0.45, 0.8, 0.0
 

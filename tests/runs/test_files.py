@@ -9,17 +9,17 @@ from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from blinkchamber.runs.run import run
-from chaosblink import faults, methods
+from chaosblink import faults
 from chaosblink.clients.workload import bystander_paths, focus_paths
+from chaosblink.experiments import experiment, for_platform, methods, refusals
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import Needs
 from chaosblink.judgement import kinds, promises
-from chaosblink.locations import EXPERIMENTS
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
-from chaosblink.runs import experiment, for_platform, refusals
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import Options
+from chaosblink.system.locations import EXPERIMENTS
 
 IN_NAMESPACES = [name for name in faults.names() if faults.needs(name) is Needs.NAMESPACES]
 EVERY = [experiment.read(file) for file in experiment.known().values()]

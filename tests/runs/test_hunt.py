@@ -11,8 +11,8 @@ import pytest
 
 from blinkchamber.runs import hunt
 from blinkchamber.runs.hunt import Attempt, Outcome
+from chaosblink.experiments import experiment
 from chaosblink.instances import PlatformError
-from chaosblink.runs import experiment
 
 
 @pytest.mark.parametrize("store", ["postgresql", "redis", "vault"])

@@ -6,11 +6,10 @@ import pytest
 import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import methods
+from chaosblink.experiments import experiment, for_platform, methods
+from chaosblink.experiments.methods import Description
 from chaosblink.instances import PlatformError
-from chaosblink.methods import Description
-from chaosblink.platforms import platform_file
-from chaosblink.runs import experiment, for_platform
+from chaosblink.platforms.file import platform_file
 
 SERVERS = {"postgresql": {"namespace": "shop", "selector": "app=db", "service": "db:5432", "secret": "db"}}
 

@@ -6,8 +6,8 @@ import pytest
 
 from blinkchamber import actions as added
 from chaosblink import actions
+from chaosblink.experiments import experiment
 from chaosblink.instances import PlatformError
-from chaosblink.runs import experiment
 
 
 @pytest.mark.parametrize("name", added.__all__)

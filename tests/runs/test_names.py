@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.experiments import experiment
+from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError
-from chaosblink.runs import experiment
-from chaosblink.runs.options import Options
 
 VAULT = experiment.find("vault-leader-kill")
 OWN = {  # as `chaos init` writes it: no tags, no controls, no runtime

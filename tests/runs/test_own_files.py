@@ -18,11 +18,11 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from chaoslib.provider.process import run_process_activity
 from chaoslib.secret import load_secrets
 
-from chaosblink import environment
+from chaosblink.experiments import experiment, experiment_environment, plan, refusals
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
 from chaosblink.platforms import Instance, PlatformError
-from chaosblink.runs import experiment, experiment_environment, plan, refusals
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import Options
+from chaosblink.system import environment
 
 SECRET = "correct-horse-battery"
 

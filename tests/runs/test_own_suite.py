@@ -13,9 +13,9 @@ import pytest
 
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suites
-from chaosblink.environment import DESCRIPTION
+from chaosblink.experiments import plan
 from chaosblink.judgement import own_tests
-from chaosblink.runs import plan
+from chaosblink.system.environment import DESCRIPTION
 from tests.support import synthetic_run
 
 SUITE = """

@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import text_files
-from chaosblink.companions.companion import Companion
+from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import Tail
 from chaosblink.instances import PlatformError
 from chaosblink.runs import own_trouble
 from chaosblink.runs import round as rounds
 from chaosblink.runs.false_start import FalseStart
 from chaosblink.runs.own_trouble import Lookout, OwnTrouble
-from chaosblink.runs.plan import PlannedRound
+from chaosblink.system import text_files
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 
 FULL = OSError(errno.ENOSPC, "No space left on device")

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.cli.extended import run
-from chaosblink.runs import experiment, plan
-from chaosblink.runs.options import Options
+from chaosblink.experiments import experiment, plan
+from chaosblink.experiments.options import Options
 
 ALL = [experiment.read(file) for file in experiment.known().values()]
 

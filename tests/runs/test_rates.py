@@ -16,13 +16,13 @@ import pytest
 from blinkchamber.chart import chart_values
 from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.runs import rates, run, trial
-from chaosblink.runs.options import Options
 from chaosblink.runs.rates import Cost, Rates
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 
 USUAL = {"login": Cost(200, 40), "postgresql/fresh": Cost(100, None), "redis/fresh": Cost(25, None)}
 QUIET = 2.6

@@ -4,11 +4,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from chaosblink.components.server import Redundancy
+from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Event, write_lines
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs import rejoining
-from chaosblink.runs.experiment import Experiment
 
 
 def test_the_servers_are_asked_from_the_end_of_the_last_fault_until_they_are_redundant(tmp_path, monkeypatch):

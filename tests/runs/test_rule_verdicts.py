@@ -2,11 +2,11 @@
 
 import pytest
 
-from chaosblink.judgement.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.report.outcome import decide
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.runs import rule_verdicts
 from chaosblink.runs.for_pytest import PYTEST
 from tests.support import synthetic_run

@@ -14,13 +14,14 @@ import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.runs import suites
+from chaosblink.experiments import experiment, plan
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.plan import PlannedRound
 from chaosblink.judgement import attempts, verdicts
-from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report.publish import publish
-from chaosblink.runs import experiment, false_start, plan, run
-from chaosblink.runs.options import Options
-from chaosblink.runs.plan import PlannedRound
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.runs import false_start, run
 
 DUE = attempts.due
 CHOSEN = [experiment.find(name) for name in ("edge-kill", "vault-leader-kill", "node-kill")]
@@ -255,7 +256,7 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     ],
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
-    monkeypatch.setattr("chaosblink.limits._real_cores", lambda: cores)
+    monkeypatch.setattr("chaosblink.system.limits._real_cores", lambda: cores)
     monkeypatch.setattr(
         session._target,
         "too_small",

@@ -9,7 +9,7 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from click.testing import CliRunner
 
 from chaosblink.cli.showing import show
-from chaosblink.locations import EXPERIMENTS
+from chaosblink.system.locations import EXPERIMENTS
 
 PATRONI = Path(__file__).parents[2] / "examples/patroni/platform.yaml"
 

@@ -11,7 +11,7 @@ from chaoslib.hypothesis import run_steady_state_hypothesis
 from chaoslib.run import EventHandlerRegistry
 
 from chaosblink import controls
-from chaosblink.runs import experiment
+from chaosblink.experiments import experiment
 from tests.support.kubernetes import fake_api
 from tests.support.kubernetes.fake_api import CONTEXT, FakeApi
 

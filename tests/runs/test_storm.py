@@ -9,11 +9,12 @@ from click.testing import CliRunner
 from chaosblink import faults
 from chaosblink.cli import main
 from chaosblink.clients.spec import Service, Spec
+from chaosblink.experiments import experiment, plan, resolver, storm_plan
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.storm_plan import Drawn, Wave, draw
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.store import Redis
-from chaosblink.runs import experiment, plan, resolver, storm, storm_plan
-from chaosblink.runs.options import Options
-from chaosblink.runs.storm_plan import Drawn, Wave, draw
+from chaosblink.runs import storm
 
 IN_STORMS = {"kill", "pause", "isolate", "delay", "packet-loss", "slow-disk", "full-disk", "clock-jump"}
 

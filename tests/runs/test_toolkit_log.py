@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosblink.companions.companion import what_went_wrong
+from chaosblink.system.child_process import what_went_wrong
 
 LOG = """[2026-12-18 01:31:30 INFO] Action: freeze the node under the PostgreSQL primary
 [2026-12-18 01:31:40 ERROR]   => failed: node-pause: unable to freeze

@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from chaosblink.companions.companion import Companion
-from chaosblink.runs import experiment, round
+from chaosblink.experiments import experiment
+from chaosblink.runs import round
+from chaosblink.system.child_process import Companion
 
 SECRET = "correct-horse-battery"
 NOTIFY = """

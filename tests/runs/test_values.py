@@ -11,11 +11,13 @@ from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.secret import load_secrets
 
 from blinkchamber.components import ALL
-from chaosblink import actions, arguments, controls, environment, probes
+from chaosblink import actions, controls, probes
+from chaosblink.experiments import experiment, variables
+from chaosblink.experiments.options import Options
+from chaosblink.injection import arguments
 from chaosblink.injection.stages import check_successor
 from chaosblink.instances import PlatformError, Service
-from chaosblink.runs import experiment, variables
-from chaosblink.runs.options import Options
+from chaosblink.system import environment
 
 HEAD = "title: Mine\ndescription: N/A\ntags: [vault]\n"
 LEADER = "victim: vault/leader"

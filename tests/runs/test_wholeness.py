@@ -2,16 +2,16 @@
 
 from chaosblink import controls
 from chaosblink.injection.journal import ROUND
-from chaosblink.runs import wholeness
+from chaosblink.runs import health_check
 
 
 def test_only_a_probe_that_has_not_ended_is_reported(tmp_path, monkeypatch):
     monkeypatch.setenv(ROUND, str(tmp_path))
     monkeypatch.setattr(controls, "_ended", lambda: False)
     for pause in ("QUIET_S", "AGAIN_S"):
-        monkeypatch.setattr(wholeness, pause, 0)
+        monkeypatch.setattr(health_check, pause, 0)
     said = []
-    waits = wholeness._Waits(None, tmp_path, said.append)
+    waits = health_check._Waits(None, tmp_path, said.append)
     for step in ({"type": "action", "name": "kill"}, {"type": "probe", "name": "vault is redundant"}):
         for control in (controls.before_activity_control, controls.after_activity_control):
             control(step)

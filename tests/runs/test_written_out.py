@@ -5,9 +5,8 @@ import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from blinkchamber.promised import DESCRIPTION
-from chaosblink import methods
-from chaosblink.locations import EXPERIMENTS
-from chaosblink.runs import experiment
+from chaosblink.experiments import experiment, methods
+from chaosblink.system.locations import EXPERIMENTS
 from scripts.write_out_experiments import defaults, written_out
 
 each_default = pytest.mark.parametrize("file", defaults(), ids=lambda file: file.stem)

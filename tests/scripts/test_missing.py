@@ -13,7 +13,7 @@ import pytest
 from blinkchamber.local import preflight
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 
 OPTIONAL = {"prometheus", "prometheus-alertmanager", "qemu-utils", "nbdkit", "ffmpeg", "pgbackrest"}
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.local.certificates import Authority
-from chaosblink import pip_settings
+from chaosblink.system import pip_settings
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = next((p.parent for p in (ROOT / ".venv/bin/uv", Path(sys.executable).parent / "uv") if p.exists()), None)

@@ -11,8 +11,8 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms._charts import helm, identity
-from chaosblink.report.publish import publish
+from chaosblink.conformance.charts import helm, identity
+from chaosblink.publish.outputs import publish
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
 

@@ -13,7 +13,7 @@ from chaosblink.report.comparison_view import lines, sentence, trend_view
 from chaosblink.signoff import rank_test, snapshot, trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.snapshot import Figure
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.signoff.figures import SLOW, SOUND, run
 
 

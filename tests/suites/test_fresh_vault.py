@@ -9,8 +9,8 @@ import pytest
 
 from blinkchamber.conformance import fresh_vault
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.system import yaml_files
 from tests.support.chart.objects import has_helm as has_helm
 
 

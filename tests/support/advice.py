@@ -3,8 +3,8 @@
 from types import SimpleNamespace
 from typing import Any
 
-from chaosblink.report.likely_settings import advice_for
-from chaosblink.report.recovery import Course
+from chaosblink.report.diagnosis.likely_settings import advice_for
+from chaosblink.report.diagnosis.recovery import Course
 from tests.support.synthetic_history import a_round, around
 
 

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 
 TOOLS = (
     "basename bash cat chmod cmp cp cut dirname env find git grep gzip id ln mkdir mktemp mv rm sed sha256sum sort "

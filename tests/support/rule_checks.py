@@ -5,8 +5,8 @@ from contextlib import contextmanager
 
 from click.testing import CliRunner
 
-from chaosblink.cli import _conformance, main
-from chaosblink.components.conformance import apply_rules
+from chaosblink.cli import conformance_command, main
+from chaosblink.conformance.live import apply_rules
 from chaosblink.waiting import until
 from tests.support.user_commands import written
 
@@ -22,7 +22,7 @@ class Rules:
         return written(self.folder, self.content)
 
     def results(self, before=()):
-        with _conformance._opened("test", self.file, _conformance._with_rules(self.file)) as (target, _):
+        with conformance_command._opened("test", self.file, conformance_command._with_rules(self.file)) as (target, _):
             return {each.rule: each for each in apply_rules(target, before=before)}
 
     def until(self, rule, status):

@@ -31,14 +31,14 @@ def spawn(path, *others, spawn=multiprocessing.util.spawnv_passfds):
 
 def pytest_collection_finish():
     """Skip a report with rounds before they are read and judged, because that takes seconds."""
-    from chaosblink.report import publish
+    from chaosblink.publish import outputs
 
-    def read_run(folder, read=publish.read_run):
+    def read_run(folder, read=outputs.read_run):
         if any(folder.glob("*/round-*/history.jsonl")):
             pytest.skip("judges recorded rounds: `make test` runs it")
         return read(folder)
 
-    publish.read_run = read_run
+    outputs.read_run = read_run
 
 
 sys.addaudithook(skip_at_a_program)

@@ -17,9 +17,9 @@ from chaosblink import faults
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import carry_out
 from chaosblink.judgement import promises, verdicts
-from chaosblink.judgement.recorded_run import read_run
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.waiting import until
 
 CHAOSBLINK = Path(sys.executable).with_name("chaosblink")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from chaosblink.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM
 
 MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
 CHECKSUM = "CHAOSBLINK_ZITADEL_CHECKSUM"

@@ -6,12 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.experiments import resolver
+from chaosblink.experiments.options import Options
 from chaosblink.history import HOLD
 from chaosblink.injection.journal import awaited
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.runs import for_pytest, hold, resolver
-from chaosblink.runs.options import Options
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.runs import for_pytest, hold
 
 CONFTEST = """
 import pytest

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import Service
-from chaosblink.platforms.path_keys import CERTIFICATE, NOTES, RENEWED, SECRETS, tls_context
+from chaosblink.platforms.file.path_keys import CERTIFICATE, NOTES, RENEWED, SECRETS, tls_context
 
 
 class Account:

@@ -24,7 +24,7 @@ from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK, FinalRead, Outcome, store_of
 from chaosblink.instances import Service
-from chaosblink.platforms.path_keys import ASSIGNED, FROM_LOGIN, HEADERS, ID, LOCATION, LOGIN
+from chaosblink.platforms.file.path_keys import ASSIGNED, FROM_LOGIN, HEADERS, ID, LOCATION, LOGIN
 
 LONGEST_ANSWER = 2**20
 """Bytes of an answer in which the expected text is searched."""

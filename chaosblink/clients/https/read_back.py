@@ -21,7 +21,7 @@ from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.own_path import LONGEST_ANSWER, HttpPath, new_id
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, Operation, read_operations, store_of
-from chaosblink.platforms.path_keys import FINDS_OLD, GONE
+from chaosblink.platforms.file.path_keys import FINDS_OLD, GONE
 
 AT_ONCE = 4
 """Requests that may be open at the same time."""

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 
-from chaosblink import components, plugins
+from chaosblink import components
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Obstacle, Settings, Store, Write, stock_id
+from chaosblink.system import plugins
 
 __all__ = [
     "Acknowledged",

@@ -6,13 +6,14 @@ from functools import partial
 from typing import Any, cast
 
 from chaosblink import faults
-from chaosblink.faults._nearby import DEATH_S, Nearby
-from chaosblink.faults._nearby_network import NearbyNetwork
-from chaosblink.faults._server_fault import ServerFault
-from chaosblink.faults._verbs import Left
 from chaosblink.faults.effect import Fault
+from chaosblink.faults.local_network import NearbyNetwork
+from chaosblink.faults.local_verbs import DEATH_S, Nearby
+from chaosblink.faults.server_fault import ServerFault
+from chaosblink.faults.verbs import Left
 from chaosblink.injection.agent.node import Node
-from chaosblink.platforms import Instance, processes
+from chaosblink.platforms import Instance
+from chaosblink.system import processes
 from chaosblink.waiting import until
 
 

@@ -10,15 +10,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from chaosblink import _traits
 from chaosblink.faults.effect import FaultError, Victim, snapshot
 from chaosblink.injection import driver, journal
 from chaosblink.injection.agent.node import Node, Pod, Subject
 from chaosblink.injection.agent.partition import Places
 from chaosblink.injection.driver import undo
 from chaosblink.injection.injection import carry_out
-from chaosblink.platforms import Instance, processes
+from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
+from chaosblink.recording import traits
+from chaosblink.system import processes
 
 LONGEST_TTL_S = 3600.0
 Body = dict[str, Any]
@@ -58,7 +59,7 @@ class Verbs:
             "lifetimes": self.lifetimes,
             "undo": self.undo,
             "residue": self.residue,
-            **{name: partial(self.inject, name) for name in _traits.of_agents()},
+            **{name: partial(self.inject, name) for name in traits.of_agents()},
         }
 
     def lifetimes(self, body: Body) -> list[Body]:
@@ -79,7 +80,7 @@ class Verbs:
                 entry = journal.load(place)
                 if _lives(entry.fault, entry.victims) == meant:
                     done.append(undo(self._node, place))
-            if not done and _traits.of(body["fault"]).disk == "full":
+            if not done and traits.of(body["fault"]).disk == "full":
                 # The guardian was first, and may have restarted a server.
                 entries = map(journal.load, journal.folder(self._node).glob("*.json"))
                 own = [entry for entry in entries if _lives(entry.fault, entry.victims) == meant]
@@ -150,7 +151,7 @@ class PodVerbs(Verbs):
                 with suppress(FaultError):  # the pod is gone, or the API is
                     self._seen[victim.place["uid"]] = self._verify(victim.place)
                 instance = self._pods.know(cast(Pod, self._known(victim.place)))
-                if _traits.of(body.get("fault", "")).silent:
+                if traits.of(body.get("fault", "")).silent:
                     self._pods.rejoin(instance)
                 if self._pods.is_held(instance):
                     if self._pods.subject(instance).restarts > victim.place["restarts"]:

@@ -11,8 +11,8 @@ from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
 
-from chaosblink import plugins
 from chaosblink.judgement.checkers.finding import Checker, Kind
+from chaosblink.system import plugins
 
 
 class UnknownChecker(LookupError):

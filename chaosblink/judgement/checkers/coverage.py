@@ -14,11 +14,11 @@ from pathlib import Path
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
-from chaosblink.judgement.checkers._sent_load import _without_people, shortfall
 from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.sent_load import _without_people, shortfall
 from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, covered, joined
 
 LOGIN = "login"

@@ -21,12 +21,12 @@ from chaosblink.history import (
     kind_of,
     store_of,
 )
-from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
-from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.readiness import vanished
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.stock_writes import not_looked_for
+from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 
 from chaosblink.history import ARRIVALS, Arrival
-from chaosblink.judgement.checkers._sent_load import _without_people
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, LOAD, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.sent_load import _without_people
 from chaosblink.judgement.checkers.windows import Span, joined
 
 _FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from chaosblink.history import Event
-from chaosblink.judgement._releases import OWN_ACTIONS, applies
 from chaosblink.judgement.checkers.coverage import _cut_short, _without_load, coverage, too_thin
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.facts import Fact, What, names, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
+from chaosblink.recording.releases import OWN_ACTIONS, applies
 
 
 @checks(TIMELINE, kind=Kind.PROOF)

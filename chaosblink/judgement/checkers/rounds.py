@@ -44,11 +44,11 @@ from chaosblink.history import (
     read_transfers,
     store_of,
 )
-from chaosblink.judgement._releases import implied
-from chaosblink.judgement.checkers._unseen import locked_out, without_bypasses
 from chaosblink.judgement.checkers.clients import Client, by_path, gathered
-from chaosblink.judgement.checkers.round_facts import RoundFacts
 from chaosblink.judgement.checkers.stock_writes import looked_for, merged
+from chaosblink.judgement.checkers.unseen import locked_out, without_bypasses
+from chaosblink.recording.releases import implied
+from chaosblink.recording.round_facts import RoundFacts
 
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"

@@ -10,12 +10,12 @@ from pathlib import Path
 from string import Template
 
 from chaosblink.instances import PlatformError, Service, authority, joined
-from chaosblink.platforms import _rotation, urls
+from chaosblink.platforms.file import rotation, urls
+from chaosblink.platforms.file.platform_file import ACCOUNT, Part
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.server import HostedServer, resolved, split_address
 from chaosblink.platforms.hosts.shell import Failed
-from chaosblink.platforms.platform_file import ACCOUNT, Part
 
 
 def service_of(part: Part, server: HostedServer, private: Path) -> Service:
@@ -32,12 +32,12 @@ def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     url = server.entry.get(urls.FROM_URL, "")
     for name, copy in service.files.items():
         if name in sources:
-            _rotation.note_source(copy, sources[name], directory)
+            rotation.note_source(copy, sources[name], directory)
         elif name == "password":
-            _rotation.note_source(copy, url, directory, url_of=part.kind)
-    if (copy := service.files.get("password", "")) and _rotation.is_followed(copy):
+            rotation.note_source(copy, url, directory, url_of=part.kind)
+    if (copy := service.files.get("password", "")) and rotation.is_followed(copy):
         source = (sources["username"], directory) if "username" in sources else (url, directory, part.kind)
-        _rotation.note_user(copy, service.value("username"), *source)
+        rotation.note_user(copy, service.value("username"), *source)
     return service
 
 

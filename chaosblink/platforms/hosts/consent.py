@@ -11,16 +11,17 @@ from pathlib import Path
 
 import click
 
-from chaosblink import _traits, components
+from chaosblink import components
 from chaosblink.components.other_servers import is_other
 from chaosblink.history import READ_BACK
 from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file.server_keys import READY
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.platforms.place_keys import AFTER_START, CONTAINERS, FAILOVER, MACHINES
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.platforms.server_keys import READY
-from chaosblink.redaction import redacted
-from chaosblink.state import write_private
+from chaosblink.recording import traits as recording_traits
+from chaosblink.system.redaction import redacted
+from chaosblink.system.state import write_private
 
 BY_PLACE = {
     CONTAINERS: "To cut off a container, a helper may join its network with NET_ADMIN and borrow the host's nft.",
@@ -36,7 +37,9 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
     servers, file = _servers_and_commands(target), target.state / "allowed.json"
-    needed = set() if target.parts.managed else {kind for kind in kinds if not _traits.of(kind).basic} - {FAILOVER}
+    needed = (
+        set() if target.parts.managed else {kind for kind in kinds if not recording_traits.of(kind).basic} - {FAILOVER}
+    )
     stored = _stored(file)
     if {*servers, *_lines(needed)} <= stored:
         to_requests(target.parts, target.state, yes)
@@ -47,7 +50,7 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     )
     click.echo(f"Runs with this file {faults}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
-    usual = {} if target.parts.managed else _traits.of_engine()
+    usual = {} if target.parts.managed else recording_traits.of_engine()
     listed = {kind for kind, traits in usual.items() if traits.consent and not traits.on_request}
     _tell_of(listed)
     if others := sorted(needed - listed):
@@ -109,7 +112,7 @@ def _store(file: Path, lines: Collection[str]) -> None:
 
 
 def _tell_of(kinds: Collection[str]) -> None:
-    for text in sorted({_traits.of(kind).consent for kind in kinds} - {""}):
+    for text in sorted({recording_traits.of(kind).consent for kind in kinds} - {""}):
         click.echo(text)
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from chaosblink.components import Server
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, entrances, joined, one_line
+from chaosblink.platforms.file.place_keys import FAILOVER
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
-from chaosblink.platforms.place_keys import FAILOVER
-from chaosblink.redaction import redacted
+from chaosblink.system.redaction import redacted
 
 ONLY_FAILOVER = "a managed service allows only its failover, because its servers are out of reach"
 NEEDS_ENDPOINT = "a forced failover needs an entry with an `endpoint` in a platform file"

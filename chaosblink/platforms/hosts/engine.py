@@ -10,12 +10,12 @@ from dataclasses import replace
 from typing import Any
 from urllib.parse import urlsplit
 
-from chaosblink.environment import CALLERS
 from chaosblink.instances import Lifetime, PlatformError
+from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.hosts import undo_needs
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned, script
-from chaosblink.platforms.place_keys import CONTAINERS
+from chaosblink.system.environment import CALLERS
 
 PROGRAMS = ("docker", "podman")
 Inspected = dict[str, Any]

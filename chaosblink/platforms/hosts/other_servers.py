@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from chaosblink.components.other_servers import is_other
 from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.server_keys import READY
 from chaosblink.platforms.hosts import reach
 from chaosblink.platforms.hosts.process import Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
-from chaosblink.platforms.server_keys import READY
 
 if TYPE_CHECKING:
     from chaosblink.platforms.hosts.target import HostsTarget

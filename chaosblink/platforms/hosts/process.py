@@ -6,11 +6,11 @@ import shlex
 from pathlib import Path
 
 from chaosblink.instances import Lifetime, PlatformError
+from chaosblink.platforms.file.place_keys import MACHINES, PROCESSES
 from chaosblink.platforms.hosts import undo_needs
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
 from chaosblink.platforms.hosts.shell import Host, assigned, script
-from chaosblink.platforms.place_keys import MACHINES, PROCESSES
-from chaosblink.redaction import redacted
+from chaosblink.system.redaction import redacted
 
 
 def own_network_id() -> str:

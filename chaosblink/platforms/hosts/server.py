@@ -9,10 +9,10 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from chaosblink.instances import Lifetime, PlatformError
+from chaosblink.platforms.file.place_keys import LOG
 from chaosblink.platforms.hosts.shared_shells import SharedShell
 from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell, assigned, script
 from chaosblink.platforms.logs import READ
-from chaosblink.platforms.place_keys import LOG
 
 _LOG_SIZE = 'if [ -e "$1" ]; then [ -f "$1" ] && wc -c <"$1"; else echo 0; fi'
 """Fails for a pipe or a device, because reading one would take the lines away from their reader."""

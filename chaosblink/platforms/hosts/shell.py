@@ -18,10 +18,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from chaosblink.environment import CALLERS, LANGUAGE
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import logins
-from chaosblink.redaction import redacted
+from chaosblink.system.environment import CALLERS, LANGUAGE
+from chaosblink.system.redaction import redacted
 
 ANSWER_S = 60.0
 """Seconds for a command that waits for nothing, and for the connection before it."""

@@ -20,19 +20,19 @@ from typing import Any, TypeVar
 from chaosblink import components
 from chaosblink.components.entry import _NAMES
 from chaosblink.components.other_servers import PREFIX, is_other
-from chaosblink.environment import DESCRIPTION, forget_network
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, entrances
+from chaosblink.platforms.file.path_keys import without_header_values
+from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
+from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, reach
 from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer, Location
-from chaosblink.platforms.path_keys import without_header_values
-from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
-from chaosblink.platforms.platform_file import Part, Parts
-from chaosblink.redaction import NAMED, SHORTEST
-from chaosblink.state import state_root, unwritable, write_private
+from chaosblink.system.environment import DESCRIPTION, forget_network
+from chaosblink.system.redaction import NAMED, SHORTEST
+from chaosblink.system.state import state_root, unwritable, write_private
 
 SERVERS: dict[str, type[HostedServer]] = {
     CONTAINERS: Container,

@@ -8,11 +8,11 @@ import hashlib
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from chaosblink.certificates import authority, issue_files
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.manifests import secret
+from chaosblink.system.certificates import authority, issue_files
 
 LIFETIME = datetime.timedelta(days=90)
 """`chaosblink allow` renews the certificates; without that, chaos is no longer allowed after 90 days."""

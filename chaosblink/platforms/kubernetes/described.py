@@ -11,25 +11,27 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from chaosblink import _traits, components
+from chaosblink import components
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.other_servers import is_other
 from chaosblink.components.signs import IN_FRONT
-from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, PlatformError, Service, Services, authority, refuse
-from chaosblink.platforms import logs, path_keys, platform_file
+from chaosblink.platforms import logs
+from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file.label_selectors import selects
+from chaosblink.platforms.file.place_keys import _files_in_pod
+from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.label_selectors import selects
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.platforms.kubernetes.names import GRANTED
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
-from chaosblink.platforms.place_keys import _files_in_pod
-from chaosblink.platforms.platform_file import Part, Parts
-from chaosblink.state import write_private
+from chaosblink.recording import traits
+from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.state import write_private
 
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 KEEPS_DEAD_PODS = (
@@ -215,9 +217,9 @@ def check(api: Api, parts: Parts) -> None:
 
 def refusal(fault: str, granted: list[str]) -> str:
     """Return why a fault is impossible on the platform of a file; empty if it is possible."""
-    if right := _traits.rights().get(fault):
+    if right := traits.rights().get(fault):
         return "" if right in granted else f"{fault} needs more rights: chaosblink allow --also {right}"
-    if fault in _traits.of_agents():
+    if fault in traits.of_agents():
         return ""
     return f"{fault} needs a platform that BlinkChaos has deployed"
 

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from chaosblink import _traits
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import path_keys
+from chaosblink.platforms.file import path_keys
+from chaosblink.platforms.file.place_keys import AFTER_START, _files_in_pod
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
 from chaosblink.platforms.kubernetes.allowing import all_or_nothing, existing, label, until_agents_are_ready
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.manifests import Applier, render
-from chaosblink.platforms.place_keys import AFTER_START, _files_in_pod
-from chaosblink.platforms.platform_file import Parts
+from chaosblink.recording import traits
 
 RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
 ALSO = "chaosblink.io/also"
@@ -109,7 +109,7 @@ def guard(api: Api, parts: Parts, options: str) -> list[str]:
 
     `options` select cluster and file.
     """
-    also = set(_traits.rights().values())
+    also = set(traits.rights().values())
     for namespace, named in _named(parts).items():
         try:
             allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.LABEL) == names.ALLOWED

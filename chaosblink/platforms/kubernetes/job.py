@@ -11,17 +11,17 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from chaosblink import plugins, subject
-from chaosblink.environment import DESCRIPTION, SUMMARY_FOLLOWS
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.version import commit
+from chaosblink.system import plugins, subject
+from chaosblink.system.environment import DESCRIPTION, SUMMARY_FOLLOWS
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout, require, until
 
 STARTED_WITHIN_S = 300.0

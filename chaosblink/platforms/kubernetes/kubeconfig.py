@@ -14,8 +14,8 @@ from kubernetes import client
 from kubernetes.config import ConfigException, kube_config
 from kubernetes.config.dateutil import parse_rfc3339
 
-from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.system import yaml_files
 
 QUIET_S = 2.0
 """Seconds after which a login program's messages are shown without a terminal, because it may wait for a person."""

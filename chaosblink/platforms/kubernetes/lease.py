@@ -23,7 +23,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import digest
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Conflict, Json, Missing
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 
 HELD_S, RENEWED_EVERY_S, WATCHED_EVERY_S = 30, 4.0, 1.0
 """The duration is long enough for one renewal that times out and a second one."""

@@ -9,10 +9,10 @@ from typing import Any
 
 import jinja2
 
-from chaosblink import yaml_files
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
+from chaosblink.system import yaml_files
+from chaosblink.system.locations import PLATFORM
 
 MANAGER = "chaosblink"
 NAMES = {

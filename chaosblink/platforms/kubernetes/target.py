@@ -20,7 +20,7 @@ from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 
 
 class KubernetesTarget(Target):

@@ -28,13 +28,14 @@ from chaosblink.components.entry import (
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
-from chaosblink.environment import CALLERS
 from chaosblink.instances import PlatformError, Service
+from chaosblink.system.environment import CALLERS
 
 if TYPE_CHECKING:
-    from chaosblink.products.postgresql import _callers_settings, survey
+    from chaosblink.products.postgresql import callers_settings as _callers_settings
+    from chaosblink.products.postgresql import survey
 else:
-    _callers_settings = Library("chaosblink.products.postgresql._callers_settings")
+    _callers_settings = Library("chaosblink.products.postgresql.callers_settings")
     survey = Library("chaosblink.products.postgresql.survey")
 
 TABLES = "chaosblink_scratch_"

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.tls import _certified
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 
 MANY = 10
 """Certificates in a file from which reading it costs more than a handshake."""

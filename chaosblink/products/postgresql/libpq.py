@@ -19,8 +19,8 @@ from chaosblink.components import names, passwords
 from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
-from chaosblink.platforms import _rotation
-from chaosblink.products.postgresql._budget import _REFUSED, Budgets, _each_host
+from chaosblink.platforms.file import rotation
+from chaosblink.products.postgresql.budget import _REFUSED, Budgets, _each_host
 from chaosblink.products.postgresql.description import _PROTECTIONS, _REVOKED, _SERVERS_NAMES, CLIENT_CERTIFICATE
 from chaosblink.products.postgresql.issuer import _certified_name
 
@@ -235,8 +235,8 @@ def _renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], 
     """Put a newer account into the options if this error has refused the old one. Return whether there is one."""
     if not _ENDED.search(str(error)):
         return False
-    newer = {"user": _rotation.renewed_user(file, refused["user"])}
-    newer |= {"password": _rotation.renewed(file, refused["password"])}
+    newer = {"user": rotation.renewed_user(file, refused["user"])}
+    newer |= {"password": rotation.renewed(file, refused["password"])}
     options |= {name: value for name, value in newer.items() if value}
     return any(newer.values())
 
@@ -244,7 +244,7 @@ def _renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], 
 def _account_of(service: Service) -> tuple[str, str, str]:
     """Return the current user, database and password. The user is renewed first, so it is read last."""
     password = service.value("password")
-    user = _rotation.user(service.files.get("password", "")) or service.value("username")
+    user = rotation.user(service.files.get("password", "")) or service.value("username")
     return user, service.value("dbname"), password
 
 
@@ -294,7 +294,7 @@ class PostgresqlRoute(Route):
     def _account(self) -> tuple[str, str]:
         """Return the current user and password. The user is renewed first, so it is read last."""
         password = secret(self.password_file)
-        return _rotation.user(self.password_file) or self.user, password
+        return rotation.user(self.password_file) or self.user, password
 
     def own(self, address: str, port: int) -> dict[str, str]:
         """Return the parameters that the description adds for a connection to this address."""

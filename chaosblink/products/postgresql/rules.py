@@ -7,8 +7,7 @@ import socket
 import struct
 from contextlib import suppress
 
-from chaosblink.components._certificates import Presented, certificate_rule, presented
-from chaosblink.components._members import members_rule
+from chaosblink.components.certificate_rule import Presented, certificate_rule, presented
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
@@ -23,21 +22,13 @@ from chaosblink.components.rules import (
     differences,
     rule,
 )
+from chaosblink.conformance.members_rule import members_rule
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql._failover import rules as _failover
-from chaosblink.products.postgresql._failover.standby_names import StandbyNames
-from chaosblink.products.postgresql._failover.takeover import LIMITS, Manager, is_caught_up, network_of
-from chaosblink.products.postgresql._readings import (
-    HBA,
-    HBA_IS_NEWER,
-    IN_TURN,
-    RELOAD,
-    STUCK_S,
-    Row,
-    application,
-    state,
-)
 from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.failover import rules as _failover
+from chaosblink.products.postgresql.failover.standby_names import StandbyNames
+from chaosblink.products.postgresql.failover.takeover import LIMITS, Manager, is_caught_up, network_of
+from chaosblink.products.postgresql.readings import HBA, HBA_IS_NEWER, IN_TURN, RELOAD, STUCK_S, Row, application, state
 from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
 
 manager, _quorum = _failover.manager, _failover.quorum

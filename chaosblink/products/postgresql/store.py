@@ -10,7 +10,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients import _budget
+from chaosblink.clients import budget
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.store import Concern, Demand, Settings, Store, Write, _LockedOut
@@ -135,7 +135,7 @@ class Postgresql(Store):
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
-        return postgresql_check.concerns(self._route, leader, self.servers, demand, _budget.of(self.spec, self.name))
+        return postgresql_check.concerns(self._route, leader, self.servers, demand, budget.of(self.spec, self.name))
 
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""

@@ -22,11 +22,11 @@ from pathlib import Path
 import psycopg
 from psycopg.sql import SQL
 
+from chaosblink.clients.address_book import follow, update_instances
 from chaosblink.clients.spec import Spec
-from chaosblink.companions.address_book import follow, update_instances
-from chaosblink.companions.companion import take_precedence
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.libpq import REFUSALS, Connection, PostgresqlRoute, connect_async
+from chaosblink.system.child_process import take_precedence
 
 WAITING_LIMIT = 45
 """The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""

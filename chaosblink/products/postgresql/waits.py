@@ -15,17 +15,17 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
-from chaosblink import scalars
-from chaosblink.components._deployment import Abilities
+from chaosblink.components.deployment import Abilities
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
-from chaosblink.products.postgresql import _server_files
-from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
-from chaosblink.products.postgresql._server_files import Connection
+from chaosblink.products.postgresql import server_files
+from chaosblink.products.postgresql.failover.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.server_files import Connection
+from chaosblink.system import scalars
 
 if TYPE_CHECKING:
-    from chaosblink.components._deployment import Deployment
+    from chaosblink.components.deployment import Deployment
 
 STANDBY = """
 SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, bigint, boolean)', 'execute'),
@@ -58,10 +58,10 @@ def of_standby(target: Deployment, connect: Callable[[Instance], Connection]) ->
             if not is_standby:
                 continue
             if any(name and name.startswith("Patroni") for name in sessions):
-                on_disk = _server_files.patroni_configuration(link) if reads_files else ""
+                on_disk = server_files.patroni_configuration(link) if reads_files else ""
                 return list(of_patroni(on_disk or _from_patroni(target, server), _kill_spares_patroni(target)))
             if "repmgr" in sessions:
-                _, settings = _server_files.repmgr_conf(target, server, link, reads_files)
+                _, settings = server_files.repmgr_conf(target, server, link, reads_files)
                 return list(of_repmgr(settings))
             return []
     return []

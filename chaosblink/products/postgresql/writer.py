@@ -14,7 +14,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients import _budget, quotes
+from chaosblink.clients import budget, quotes
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
@@ -22,7 +22,7 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
 from chaosblink.instances import ENDPOINT, Service, entrances
-from chaosblink.products.postgresql._budget import Budgets
+from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
 from chaosblink.products.postgresql.libpq import (
     _SERVERS_WORDS,
@@ -173,7 +173,7 @@ class PostgresqlPath:
             self._options["sslrootcert"] = narrowed(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
         self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
-        self._budgets = Budgets(spec.folder, _budget.of(spec, "postgresql") - _budget.FIXED)
+        self._budgets = Budgets(spec.folder, budget.of(spec, "postgresql") - budget.FIXED)
         self._transfer_at = inf
 
     async def open(self) -> None:

@@ -21,8 +21,8 @@ from chaosblink.clients.spec import Route, Spec
 from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
-from chaosblink.platforms import _rotation
-from chaosblink.products.redis import _certificates
+from chaosblink.platforms.file import rotation
+from chaosblink.products.redis import certificates
 from chaosblink.products.redis.server import Commands, for_redis
 
 
@@ -115,7 +115,7 @@ def connection(address: str, port: int, password: str, timeout_s: float, usernam
     options, secured = _options(address, port, password, timeout_s, username), for_redis()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
-    link = SSLConnection(**options, **secured, **_certificates.checked(for_asyncio=True))
+    link = SSLConnection(**options, **secured, **certificates.checked(for_asyncio=True))
     link.ssl_context.context = _context("", secured)
     return link
 
@@ -127,7 +127,7 @@ def endpoint_connection(
     options, secured = _options(address, port, password, timeout_s, username), for_redis()
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
-    link = _ToEndpointWithTls(**options, **secured, **_certificates.checked(for_asyncio=True), db=db)
+    link = _ToEndpointWithTls(**options, **secured, **certificates.checked(for_asyncio=True), db=db)
     link.ssl_context.context = _context(address, secured)
     return link
 
@@ -210,7 +210,7 @@ async def _log_in(link: RedisConnection, password_file: str) -> str:
     try:
         await link.connect()
     except AuthenticationError:
-        if not (newer := _rotation.renewed(password_file, link.password or "")):
+        if not (newer := rotation.renewed(password_file, link.password or "")):
             raise
         link.password = newer
         await link.connect()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from dataclasses import replace
 
-from chaosblink.components._certificates import certificate_rule
+from chaosblink.components.certificate_rule import certificate_rule
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
@@ -21,21 +21,21 @@ from chaosblink.components.rules import (
     differences,
     rule,
 )
-from chaosblink.products.redis import _fixes, _sentinel_rules, _successor_rules, _understood
-from chaosblink.products.redis._failover import admits, copier
-from chaosblink.products.redis._fixes import LIMITS, MAX_LAG, MIN_REPLICAS, SAVES
-from chaosblink.products.redis._readings import COPYING, DEFAULTS, State, certificate, saved_settings, state
+from chaosblink.products.redis import fixes, sentinel_rules, successor_rules, understood
+from chaosblink.products.redis.failover import admits, copier
+from chaosblink.products.redis.fixes import LIMITS, MAX_LAG, MIN_REPLICAS, SAVES
+from chaosblink.products.redis.readings import COPYING, DEFAULTS, State, certificate, saved_settings, state
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _PROVIDERS = "the provider decides how a master is stopped and replaced"
 _LONGEST_LAG_S = 60
 """A master that takes writes for longer without a replica's answer counts as one that never stops."""
 
-quorum, placement, timeout = _sentinel_rules.quorum, _sentinel_rules.placement, _sentinel_rules.timeout
-candidate, _promotion = _successor_rules.candidate, _successor_rules.promotion
-_redirection = _successor_rules.redirection
-spare_replica, _room, _service = _successor_rules.spare_replica, _successor_rules.room, _successor_rules.service
-_servers_understood, _sentinels_understood = _understood.of_servers, _understood.of_sentinels
+quorum, placement, timeout = sentinel_rules.quorum, sentinel_rules.placement, sentinel_rules.timeout
+candidate, _promotion = successor_rules.candidate, successor_rules.promotion
+_redirection = successor_rules.redirection
+spare_replica, _room, _service = successor_rules.spare_replica, successor_rules.room, successor_rules.service
+_servers_understood, _sentinels_understood = understood.of_servers, understood.of_sentinels
 _certificate = certificate_rule(
     "redis", _KILL, certificate, "on that server, run `CONFIG SET tls-cert-file FILE` with its present path"
 )
@@ -60,10 +60,10 @@ def lone_master(servers: Servers) -> Found:
     states = servers.each(state)
     for name in (MIN_REPLICAS, MAX_LAG):
         if unlimited := [one for one, its in states.items() if its.settings[name] == "0"]:
-            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", _fixes.to_need_a_replica(servers, states))
+            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.to_need_a_replica(servers, states))
     if late := [one for one, its in states.items() if int(its.settings[MAX_LAG]) > _LONGEST_LAG_S]:
         why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
-        yield Finding(why, _fixes.to_need_a_replica(servers, states))
+        yield Finding(why, fixes.to_need_a_replica(servers, states))
     if states and not late and all("0" not in (x.settings[MIN_REPLICAS], x.settings[MAX_LAG]) for x in states.values()):
         lag = max(int(its.settings[MAX_LAG]) for its in states.values())
         yield Unexamined(
@@ -84,7 +84,7 @@ def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
     if forgetful := {one: its for one, its in servers.each(state).items() if not its.info["aof_enabled"]}:
-        yield Finding(f"appendonly is no on {', '.join(forgetful)}", _fixes.to_append(servers, forgetful))
+        yield Finding(f"appendonly is no on {', '.join(forgetful)}", fixes.to_append(servers, forgetful))
 
 
 @rule(
@@ -104,7 +104,7 @@ def masterauth(servers: Servers) -> Found:
             what = f"wrong for {', '.join(refusing)}" if its.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
             fix = _to_log_in(one, states) if len(refusing) == len(others) and not servers.unlisted else ""
-            yield Finding(f"masterauth of {one} is {what}", _fixes.if_nothing_is_wiped(servers, states, fix))
+            yield Finding(f"masterauth of {one} is {what}", fixes.if_nothing_is_wiped(servers, states, fix))
     yield from _refused_copies(servers, states)
 
 
@@ -114,14 +114,14 @@ def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
     for one, its in states.items():
         for user in sorted({copier(other) for name, other in states.items() if name != one}):
             if hidden := its.hidden(COPYING):
-                fix = f"protect it with an ACL in place of rename-command; {_fixes.RESTARTS}"
+                fix = f"protect it with an ACL in place of rename-command; {fixes.RESTARTS}"
                 yield Finding(f"{one} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
             elif rights := its.denied(user, COPYING):
-                own = f"if only replicas use it, {_fixes.to_grant(one, its, user, rights)}"
+                own = f"if only replicas use it, {fixes.to_grant(one, its, user, rights)}"
                 fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
                 yield Finding(
                     f"the user {user} lacks {' '.join(rights)} on {one}",
-                    _fixes.if_nothing_is_wiped(servers, states, fix),
+                    fixes.if_nothing_is_wiped(servers, states, fix),
                 )
 
 
@@ -130,7 +130,7 @@ def _to_log_in(one: str, states: dict[str, State]) -> str:
     for name, model in states.items():
         if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
             user = [] if copier(model) == copier(states[one]) else [f"masteruser {shlex.quote(copier(model))}"]
-            return f"{_fixes.to_set({one: states[one]}, *user, 'masterauth PASSWORD')}, with the masterauth of {name}"
+            return f"{fixes.to_set({one: states[one]}, *user, 'masterauth PASSWORD')}, with the masterauth of {name}"
     return ""
 
 
@@ -156,7 +156,7 @@ def _saved_settings(servers: Servers) -> Found:
         elif unsaved := [key for key in DEFAULTS if its.settings.get(key, "") != file[key]]:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
             if its.is_rewriting:
-                fix = _fixes.UNFINISHED.format(name)
+                fix = fixes.UNFINISHED.format(name)
             kind = Finding if its.info["role"] == "master" and "masterauth" in unsaved else Risk
             yield kind(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
@@ -172,7 +172,7 @@ def _saved_settings(servers: Servers) -> Found:
 def same_settings(servers: Servers) -> Found:
     states = servers.compared(state)
     told = {one: its.info | {"modules": _modules(its)} for one, its in states.items()}
-    restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {_fixes.RESTARTS}")
+    restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {fixes.RESTARTS}")
     yield from (Finding(str(why), restart) for why in differences(told, ("redis_version", "valkey_version", "modules")))
     try:
         settings = {one: its.settings for one, its in states.items()}
@@ -181,7 +181,7 @@ def same_settings(servers: Servers) -> Found:
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
     for name in (*LIMITS, "maxmemory-policy", "notify-keyspace-events"):
-        yield from (Finding(str(why), _fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
+        yield from (Finding(str(why), fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
 
 
 def _modules(server: State) -> str:
@@ -225,10 +225,10 @@ def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     if disabled := [one for one in lacking if states[one].has_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"
     if busy := [one for one in lacking if states[one].is_rewriting]:
-        return _fixes.UNFINISHED.format(", ".join(busy))
+        return fixes.UNFINISHED.format(", ".join(busy))
     return (
         f"unless you are withdrawing that login, on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` "
-        f"and {_fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
+        f"and {fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
     )
 
 

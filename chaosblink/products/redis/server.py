@@ -18,11 +18,11 @@ from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
-from chaosblink.judgement._size import Size
-from chaosblink.products.redis import _certificates
-from chaosblink.products.redis._disk import RedisDisk
-from chaosblink.products.redis._replies import _as_role, _asked, _disagrees, _down_after, _fields
+from chaosblink.judgement.size import Size
+from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
+from chaosblink.products.redis.disk import RedisDisk
+from chaosblink.products.redis.replies import _as_role, _asked, _disagrees, _down_after, _fields
 from chaosblink.products.redis.waits import of_sentinels
 
 if TYPE_CHECKING:
@@ -268,7 +268,7 @@ def connection(address: str, port: int, password: str | None, username: str = ""
             retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
             single_connection_client=True,
             **for_redis(),
-            **_certificates.checked(),
+            **certificates.checked(),
             **options,
         )
 

@@ -26,7 +26,7 @@ from chaosblink.history import (
     store_of,
 )
 from chaosblink.instances import Instance, PlatformError, Service, authority, entrances, reached_at
-from chaosblink.products.redis import _certificates
+from chaosblink.products.redis import certificates
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
 from chaosblink.products.redis.link import RedisRoute
@@ -329,7 +329,7 @@ class _FromFile(redis.CredentialProvider):
 
 
 def _account(username: str, password_file: str) -> dict[str, Any]:
-    secured = for_redis() | _certificates.checked()
+    secured = for_redis() | certificates.checked()
     if password_file and secret(password_file):
         return {"credential_provider": _FromFile(username, password_file), **secured}
     return {"username": username or None, "password": None, **secured}

@@ -19,7 +19,7 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, entrances, reached_at
-from chaosblink.products.redis._errors import code, is_certain, reason
+from chaosblink.products.redis.errors import code, is_certain, reason
 from chaosblink.products.redis.link import RedisRoute, _log_in, command, connection, endpoint_connection
 
 ASK_EVERY_S = 0.05

@@ -6,8 +6,7 @@ import shlex
 from dataclasses import replace
 from functools import partial
 
-from chaosblink.components._certificates import certificate_rule
-from chaosblink.components._discovery import is_tied_to
+from chaosblink.components.certificate_rule import certificate_rule
 from chaosblink.components.rules import (
     SILENT,
     SUCCESSOR,
@@ -25,11 +24,12 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
+from chaosblink.discovery.members import is_tied_to
 from chaosblink.instances import authority
-from chaosblink.platforms.place_keys import AFTER_START
-from chaosblink.products.vault import _readings, _understood
-from chaosblink.products.vault._readings import AUTOPILOT, Member, seal
+from chaosblink.platforms.file.place_keys import AFTER_START
+from chaosblink.products.vault import readings, understood
 from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, _seal_type
+from chaosblink.products.vault.readings import AUTOPILOT, Member, seal
 
 _KILL = "vault-leader-kill"
 
@@ -54,12 +54,12 @@ def quorum(servers: Servers) -> Found:
         raise NotChecked(why, "try a real fault on a test installation")
     standbys = [one for one in standbys if seals.get(one.name, {}).get("cluster_id") == own.get("cluster_id")]
     try:
-        members = servers.read(_readings.members, leader)
+        members = servers.read(readings.members, leader)
     except NotChecked:
         if len(servers.followers) + servers.unlisted == 1:  # this needs no token
             yield "one standby alone is no quorum"
         raise
-    current = servers.each(partial(_readings.reaches, servers.read(_readings.applied, leader)), standbys)
+    current = servers.each(partial(readings.reaches, servers.read(readings.applied, leader)), standbys)
     if not servers.gaps:
         yield from _election(servers, members, {name for name, has_log in current.items() if has_log})
 
@@ -118,7 +118,7 @@ def _command(servers: Servers, verb: str, *arguments: str) -> str:
     An agent's address would override `-address`. A pod is reached here only through a port that we forward.
     """
     vault, leader, where = servers.component, servers.leader, ""
-    program = "bao" if servers.read(_readings.health, leader).is_openbao else "vault"
+    program = "bao" if servers.read(readings.health, leader).is_openbao else "vault"
     host, place = vault.asks(vault.known).host, authority(leader.address, leader.port)
     if "selector" in servers.entry:
         place, where = authority("127.0.0.1", leader.own_port or vault.port), f" in the pod {leader.name}"
@@ -163,7 +163,7 @@ def service(servers: Servers) -> Found:
         yield f"the service is the address of {leader.name} itself"
     elif doors or not entrances:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")
-    for door, found in servers.each(_readings.behind, doors).items():
+    for door, found in servers.each(readings.behind, doors).items():
         if isinstance(found, str):
             yield f"the service {door} does not answer ({found})"
         elif found.get("cluster_id") != servers.read(seal, leader).get("cluster_id"):
@@ -179,7 +179,7 @@ def service(servers: Servers) -> Found:
     experiment="vault-leader-full-disk",
 )
 def audit(servers: Servers) -> Found:
-    if not (devices := servers.read(_readings.audit_devices, servers.leader)):
+    if not (devices := servers.read(readings.audit_devices, servers.leader)):
         raise NotApplicable
     yield Present("auditing")
     if not any((its.get("options") or {}).get("file_path") in ("stdout", "discard") for its in devices.values()):
@@ -191,10 +191,10 @@ def audit(servers: Servers) -> Found:
 
 def _to_add_a_device(servers: Servers, only: str) -> str:
     """Return the steps for this product. OpenBao refuses the command since 2.4, unless its configuration allows it."""
-    health = servers.read(_readings.health, servers.leader)
+    health = servers.read(readings.health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
     if health.is_openbao and not health.said["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
-        settings = servers.read(_readings.Optional(_readings.CONFIGURATION), servers.leader) or {}
+        settings = servers.read(readings.Optional(readings.CONFIGURATION), servers.leader) or {}
         if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
             return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
     own = ["-local"] if health.said.get("enterprise") else []  # or else other clusters would get it too
@@ -202,7 +202,7 @@ def _to_add_a_device(servers: Servers, only: str) -> str:
     return f"{choose}; then run {_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
 
 
-_settings_understood = _understood.understood
+_settings_understood = understood.understood
 _certificate = certificate_rule(
-    "vault", _KILL, _readings.certificate, "send that server SIGHUP; a restart would seal it"
+    "vault", _KILL, readings.certificate, "send that server SIGHUP; a restart would seal it"
 )

@@ -20,7 +20,7 @@ from chaosblink.components import names
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
 from chaosblink.instances import LISTED, Service, authority, entrances
-from chaosblink.platforms import _rotation
+from chaosblink.platforms.file import rotation
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,7 +147,7 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
 
 def _newer_token(route: VaultRoute, refused: str) -> str:
     """Return the token that has replaced a refused one in its file; empty if there is none."""
-    return _rotation.renewed(route.token_file, refused, str.strip)
+    return rotation.renewed(route.token_file, refused, str.strip)
 
 
 def url(route: VaultRoute, path: str, port: int = 0) -> str:

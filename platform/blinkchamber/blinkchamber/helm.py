@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.cluster.chart_names import kept
-from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
-from chaosblink.locations import PLATFORM
+from chaosblink.system.environment import for_tools
+from chaosblink.system.locations import PLATFORM
 
 Values = dict[str, Any]
 OLDEST = 4

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosblink.locations import PLATFORM, ROOT
+from chaosblink.system.locations import PLATFORM, ROOT
 
 CHART = PLATFORM / "chart"
 SUITES = ROOT / "suites"

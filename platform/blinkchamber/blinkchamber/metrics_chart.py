@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.canvas import Canvas, Figure, Look, chart, width_of
-from chaosblink.report.chart_round import PLOT, Row, Window, lines, looks_of, seconds
+from chaosblink.report.graphs.canvas import Canvas, Figure, Look, chart, width_of
+from chaosblink.report.graphs.chart_round import PLOT, Row, Window, lines, looks_of, seconds
 
 
 def metrics(recorded: Round, view: Window) -> Figure | None:

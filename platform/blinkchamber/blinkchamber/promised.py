@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from chaosblink.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM
 
 PROMISES = PLATFORM / "promises.yaml"
 DESCRIPTION = PLATFORM / "description.yaml"

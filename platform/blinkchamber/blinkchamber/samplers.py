@@ -10,7 +10,7 @@ from chaosblink.history import OTHERS, Event
 from chaosblink.observer import machine
 from chaosblink.observer.processes import TICK_S, Process, ProcessTable
 from chaosblink.observer.spec import ObserverSpec, Processes
-from chaosblink.platforms.processes import since_boot
+from chaosblink.system.processes import since_boot
 
 COUNTED = (0, 1, 2, machine.STEAL)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""

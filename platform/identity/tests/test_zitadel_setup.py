@@ -22,8 +22,8 @@ from blinkchamber.clients.zitadel_setup import Order, Setup, _guest_setup, in_da
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.local import secret_files
 from blinkchamber.locations import CHART
-from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
+from chaosblink.system.environment import minimal
 from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 

@@ -19,18 +19,18 @@ from blinkchamber.own_chart import cluster, faults
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import installation
 from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
-from chaosblink import environment
 from chaosblink.cli.options import clear_errors_of, progress
+from chaosblink.conformance.charts.helm import Chart
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._impact.rulings import key
-from chaosblink.judgement.recorded_run import read_run
-from chaosblink.locations import RUNS
-from chaosblink.platforms._charts.helm import Chart
-from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import decide
-from chaosblink.runs.options import Options
-from chaosblink.text_files import FileError
-from chaosblink.yaml_files import read_yaml
+from chaosblink.judgement.deciding.outcome import decide
+from chaosblink.judgement.impact.rulings import key
+from chaosblink.publish.earlier import Earlier
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.system import environment
+from chaosblink.system.locations import RUNS
+from chaosblink.system.text_files import FileError
+from chaosblink.system.yaml_files import read_yaml
 
 HERE = Path(__file__).parent
 SOURCE, COMMIT = "https://github.com/bitnami/charts", "5165628ae06697f8f68a670bef7739d93c4b7f44"

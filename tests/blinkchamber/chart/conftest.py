@@ -14,8 +14,8 @@ from blinkchamber import helm
 from blinkchamber.chart.helm_syntax import of_set
 from blinkchamber.cluster.release import NAMESPACE, RELEASE
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.system import yaml_files
 from tests.support.chart.kept import Kept
 from tests.support.chart.objects import Objects
 from tests.support.chart.objects import has_helm as has_helm

@@ -191,7 +191,7 @@ def test_a_404_counts_only_where_users_cannot_cause_it(
 
 
 def test_every_alert_is_tested_and_says_what_to_do() -> None:
-    from chaosblink import yaml_files
+    from chaosblink.system import yaml_files
 
     rules = yaml_files.read_yaml(RULES)["groups"][0]["rules"]
     alerts = {rule["alert"]: rule for rule in rules if "alert" in rule}

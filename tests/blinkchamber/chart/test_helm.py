@@ -7,10 +7,10 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart.helm_syntax import of_file, of_set
+from chaosblink.conformance.charts.helm import Chart
+from chaosblink.conformance.charts.reading import read_chart
 from chaosblink.instances import PlatformError
-from chaosblink.locations import PLATFORM
-from chaosblink.platforms._charts.helm import Chart
-from chaosblink.platforms._charts.reading import read_chart
+from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import until
 
 SETS = r"a.b=1,c[1]=x,c[2].d=-5,e={y,2,null},f=,g=007,h=1.5,i=TRUE,j\.k=l\,m=n,o[0][1]=p,q=99999999999999999999,r={}"

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
 from blinkchamber import helm
-from blinkchamber.cluster import _vault_product, generated
+from blinkchamber.cluster import generated, vault_product
 from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.cluster.images import unused as left_out
 from blinkchamber.cluster.release import Release, images, values
@@ -129,14 +129,14 @@ def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kep
 def volumes(api: Api, monkeypatch: pytest.MonkeyPatch) -> list[dict]:
     """Return the volumes of Vault on a kind cluster, to which a test may add."""
     found: list[dict] = []
-    monkeypatch.setattr(_vault_product, "volumes", lambda _: found)
+    monkeypatch.setattr(vault_product, "volumes", lambda _: found)
     api.cluster = "kind-x"
     return found
 
 
 def product(api: Api, **chosen: dict) -> str:
     built = {"images": {"vault": {"repository": "vault", "tag": "a"}}}
-    return _vault_product.settle(api, built | chosen)["vault"]["product"]
+    return vault_product.settle(api, built | chosen)["vault"]["product"]
 
 
 @pytest.mark.usefixtures("volumes")

@@ -14,8 +14,8 @@ from blinkchamber.chart.chart_values import Values, cheap, complete, laid_over, 
 from blinkchamber.cluster import release
 from blinkchamber.local.layout import load_values
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.system import yaml_files
 from chaosblink.waiting import until
 from tests.support.chart import redis_set
 from tests.support.chart.objects import Render, env, pod_templates

@@ -15,10 +15,10 @@ from blinkchamber.chart.chart_values import cheap, complete, laid_over
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import Order
 from blinkchamber.cluster import generated, release, upstream, zitadel
-from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from chaosblink.products.identity.route import LoginRoute
+from chaosblink.system import yaml_files
 from tests.support.chart.kept import Kept
 from tests.support.chart.pod_security import refused
 

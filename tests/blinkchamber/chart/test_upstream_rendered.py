@@ -16,7 +16,7 @@ from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import chart_names, generated, layouts, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
+from chaosblink.system import yaml_files
 from tests.support.chart.objects import Objects, pod_templates
 from tests.support.chart.pod_security import refused
 from tests.support.chart.third_party import CHARTS

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.locations import SUITES
-from blinkchamber.runs import _suite_results
+from blinkchamber.runs import suite_results
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 
 TRIED = """
@@ -93,7 +93,7 @@ def test_the_suites_add_their_verdicts_to_a_chaos_run(tmp_path: Path) -> None:
         file = Path(folder) / "test_conformance.py"
         file.write_text(TRIED.format(held=False))
         subprocess.run([sys.executable, "-c", AFTER_FAULTS, file], cwd=tmp_path, check=True)
-    found = {each.sentence: each.verdict for each in _suite_results.stored(tmp_path / CONFORMANCE)}
+    found = {each.sentence: each.verdict for each in suite_results.stored(tmp_path / CONFORMANCE)}
     assert (found["Every node votes"], found["Redis is led"]) == ("pass", "fail")
 
 
@@ -101,7 +101,7 @@ def test_a_repeat_in_one_folder_hides_no_failure(tmp_path: Path, capsys: pytest.
     first = {"a": "fail", "b": "unknown", "c": "pass", "d": "unknown", "e": "pass"}
     for words in (first, {"a": "pass", "b": "pass", "c": "fail", "d": "not run"}):
         found = [Verdict("", name, name, "", 0, None, "", {}, word, "", [], "") for name, word in words.items()]
-        _suite_results.store(tmp_path, found)
+        suite_results.store(tmp_path, found)
     stored = json.loads((tmp_path / CONFORMANCE).read_text())
     assert {each["promise"]: each["verdict"] for each in stored} == first | {"b": "pass", "c": "fail"}
     assert capsys.readouterr().out == "An earlier failure in this folder still counts: a\n"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 
 
 def ways_out(node: ast.AST) -> Iterator[int]:

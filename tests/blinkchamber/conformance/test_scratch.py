@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 
 from blinkchamber.conformance.scratch import Process
-from chaosblink.environment import minimal
+from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
 
 SCRIPT = "trap 'kill $!' TERM; sleep 300 & echo $!; wait"
@@ -41,7 +41,7 @@ def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
 def test_it_ends_with_the_process_that_made_it(tmp_path: Path) -> None:
     maker = (
         "import pathlib, sys, time; from blinkchamber.conformance.scratch import Process;"
-        "from chaosblink.environment import minimal;"
+        "from chaosblink.system.environment import minimal;"
         "Process(['sh', '-c', sys.argv[1]], pathlib.Path(sys.argv[2]), minimal()); time.sleep(300)"
     )
     with subprocess.Popen([sys.executable, "-c", maker, SCRIPT, str(tmp_path / "log")]) as process:

@@ -16,8 +16,8 @@ import psutil
 import pytest
 
 from chaosblink.clients import locust
-from chaosblink.companions.companion import Companion
 from chaosblink.history import ARRIVALS, Arrival, read_arrivals, read_events
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 from tests.support.servers.provider import serving
 

@@ -10,17 +10,17 @@ import pytest
 
 from chaosblink.clients.prober import Brake
 from chaosblink.clients.spec import PathSpec
+from chaosblink.experiments.options import Options
 from chaosblink.history import LOCUST, Arrival, Event
 from chaosblink.instances import PlatformError
-from chaosblink.judgement._impact import served
 from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.impact import served
+from chaosblink.publish.earlier import Earlier
 from chaosblink.report import highest_load, offered
-from chaosblink.report.earlier import Earlier
 from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, load_search, rates, run
-from chaosblink.runs.options import Options
 
 SECOND, CART = 10**9, "http-cart/read"
 COSTS = {"login": rates.Cost(200, 20), CART: rates.Cost(200, 5)}

@@ -11,7 +11,7 @@ from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
 from chaosblink import components
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 
 SECRET = "never-printed"
 

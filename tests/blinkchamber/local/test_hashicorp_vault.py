@@ -14,8 +14,8 @@ import pytest
 from blinkchamber.chart import vault_program
 from blinkchamber.local.layout import load_values
 from blinkchamber.locations import CHART
-from chaosblink.environment import minimal
 from chaosblink.platforms import PlatformError
+from chaosblink.system.environment import minimal
 
 
 def program(folder: Path, version: str) -> Path:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.supervisor import Supervisor, configure
-from chaosblink.platforms.processes import started
+from chaosblink.system.processes import started
 from chaosblink.waiting import until
 
 VALUE = """a"b' %(x)s %c $HOME `id` \\ , ; é"""

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.chart import _vault_download as download
+from blinkchamber.chart import vault_download as download
 from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import complete, overridden
-from chaosblink.environment import CALLERS
 from chaosblink.platforms import PlatformError
+from chaosblink.system.environment import CALLERS
 from tests.support.claims import free_port
 
 PROGRAM = b"#!/bin/sh\necho Vault v2.0.1\n"

@@ -19,9 +19,9 @@ from blinkchamber.chart import zitadel_program
 from blinkchamber.local import zitadel
 from blinkchamber.local.layout import Layout, environment, load_values
 from blinkchamber.locations import CHART
-from chaosblink.environment import minimal
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms import PlatformError
+from chaosblink.system.environment import minimal
+from chaosblink.system.locations import PLATFORM
 
 SECRETS = {f"{name}_FILE": name for name in ("MASTERKEY", "DATABASE_PASSWORD", "REDIS_PASSWORD")}
 CALLING_OUT = ("MACHINE_IDENTIFICATION_WEBHOOK", "SERVICEPING", "TELEMETRY")

@@ -15,8 +15,8 @@ import pytest
 from blinkchamber.cluster import images
 from blinkchamber.local import zitadel
 from blinkchamber.local.layout import load_values
-from chaosblink.environment import CALLERS
 from chaosblink.platforms import PlatformError
+from chaosblink.system.environment import CALLERS
 from tests.support.claims import free_port
 from tests.support.laptop import Laptop
 from tests.support.zitadel_release import CHECKSUM, MIRROR, NAME, PROGRAM, VERSION, checksum, publish

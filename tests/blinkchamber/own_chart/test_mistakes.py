@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.locations import SCRIPTS
-from chaosblink.cli._conformance import conformance
+from chaosblink.cli.conformance_command import conformance
 from tests.support.user_commands import chaosblink
 
 pytestmark = pytest.mark.usefixtures("has_helm")

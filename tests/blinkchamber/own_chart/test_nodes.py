@@ -4,9 +4,9 @@ import pytest
 
 from blinkchamber.own_chart import nodes
 from blinkchamber.own_chart.images import full_name
+from chaosblink.conformance.charts.objects import Object
+from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
-from chaosblink.platforms._charts.objects import Object
-from chaosblink.platforms._charts.release import Release
 
 LAPTOP, ZONE = nodes.Size(4, 16), "topology.kubernetes.io/zone"
 OWN = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": "kubernetes.io/hostname"}

@@ -19,14 +19,14 @@ from click.testing import CliRunner
 
 from blinkchamber import helm
 from blinkchamber.cluster import cluster_life
-from blinkchamber.cluster._children import run_to_end
+from blinkchamber.cluster.children import run_to_end
 from blinkchamber.own_chart import cluster, faults, findings, images, installing, run
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.rule_results import FAIL, PASS, RuleResult
-from chaosblink.locations import PLATFORM
-from chaosblink.report._readiness import Readiness
+from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
+from chaosblink.report.readiness import Readiness
 from chaosblink.runs import from_job, run_folder
+from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import until
 from tests.support import synthetic_run
 from tests.support.kubernetes.fake_api import FakeApi

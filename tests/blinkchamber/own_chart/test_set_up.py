@@ -6,12 +6,12 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from blinkchamber.own_chart import _zitadel
+from blinkchamber.own_chart import zitadel as own_chart_zitadel
 from blinkchamber.own_chart.set_up import SetUp, _checked, read_corrections
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import api
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.described.shop import box
 from tests.support.kubernetes import local_pods
 
@@ -108,7 +108,7 @@ def test_other_tokens_are_not_taken_for_the_administrators(shop):
 def test_nothing_is_created_without_consent(shop, monkeypatch, name, held):
     shop.secret(name, held)
     monkeypatch.setattr(api, "connect", lambda _: shop.api)
-    monkeypatch.setattr(_zitadel, "set_up", lambda *_: pytest.fail("users were created"))
+    monkeypatch.setattr(own_chart_zitadel, "set_up", lambda *_: pytest.fail("users were created"))
     result = CliRunner().invoke(main, ["set-up", "--context", "mine", "--namespace", "shop"])
     assert (result.exit_code, result.stdout, shop.written) == (2, "", [])
     assert f"as the administrator in the Secret {name}: 10 test users" in result.stderr
@@ -134,6 +134,6 @@ def test_the_users_own_account_is_left_alone(shop, monkeypatch):
     ],
 )
 def test_the_cost_of_the_password_hash_is_read_from_the_pod(settings, cost):
-    assert _zitadel.bcrypt_cost(settings) == cost
+    assert own_chart_zitadel.bcrypt_cost(settings) == cost
     entry = {"namespace": "a", "selector": "app=a", "service": "a:80", "secret": "a", "issuer": "https://id.test"}
-    assert _checked({"identity": entry | {"bcrypt_cost": _zitadel.bcrypt_cost(settings)}})
+    assert _checked({"identity": entry | {"bcrypt_cost": own_chart_zitadel.bcrypt_cost(settings)}})

@@ -17,7 +17,7 @@ from blinkchamber.own_chart.set_up import SetUp, as_text
 from chaosblink.components import tls
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.waiting import until
 from tests.support.kubernetes import local_pods

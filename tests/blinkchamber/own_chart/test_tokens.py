@@ -9,10 +9,11 @@ from click.testing import CliRunner
 
 from blinkchamber.clients import zitadel_setup
 from blinkchamber.cluster import release_suite
-from blinkchamber.own_chart import _pods, _secrets, _zitadel
+from blinkchamber.own_chart import pods, stored_secrets
+from blinkchamber.own_chart import zitadel as own_chart_zitadel
 from chaosblink.cli import main
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import api, described_rights
-from chaosblink.platforms.platform_file import Parts
 from tests.support.described.shop import box
 from tests.support.kubernetes import local_pods
 
@@ -52,15 +53,15 @@ def zitadel(monkeypatch):
             def run(self, *_):
                 number = next(numbers)
                 server.tokens[number] = f"secret-{number}"
-                return dict(zip(_zitadel.TOKEN_KEYS, (f"secret-{number}", number), strict=True))
+                return dict(zip(own_chart_zitadel.TOKEN_KEYS, (f"secret-{number}", number), strict=True))
 
         monkeypatch.setattr(zitadel_setup, "_guest_setup", lambda *_: Setup())
-        monkeypatch.setattr(_pods, "_certificate", lambda _: None)
+        monkeypatch.setattr(pods, "_certificate", lambda _: None)
         monkeypatch.setattr(api, "connect", lambda _: shop.api)
         monkeypatch.setattr(described_rights, "revoke", lambda _: None)
         monkeypatch.setattr(release_suite, "disallow", lambda *_: None)
-        admin, part = _zitadel.Administrator("a test", "admin"), Parts({"identity": entry})["identity"]
-        server.set_up = lambda: _zitadel.set_up(shop.api, part, admin, knows_issuer=True)
+        admin, part = own_chart_zitadel.Administrator("a test", "admin"), Parts({"identity": entry})["identity"]
+        server.set_up = lambda: own_chart_zitadel.set_up(shop.api, part, admin, knows_issuer=True)
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         yield server
         server.shutdown()
@@ -103,5 +104,5 @@ def test_the_users_own_secret_is_left_alone(zitadel):
 
 
 def test_a_token_without_an_id_gets_a_warning(zitadel):
-    _secrets.store(zitadel.shop.api, "shop", SECRET, {"login_client_token": "secret-of-0.7"})
+    stored_secrets.store(zitadel.shop.api, "shop", SECRET, {"login_client_token": "secret-of-0.7"})
     assert "revoke it yourself" in disallow()

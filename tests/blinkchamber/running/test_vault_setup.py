@@ -12,7 +12,7 @@ import pytest
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.local import secret_files
 from blinkchamber.locations import CHART
-from chaosblink.environment import minimal
+from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
 
 FILES = CHART / "files" / "vault"

@@ -10,14 +10,14 @@ import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import attempts
-from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers.rounds import HISTORY, Round
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.reruns import is_late
 from chaosblink.judgement.slowness import Slowness
 from chaosblink.judgement.verdicts import check_rounds
-from chaosblink.report import chart_round
+from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.releases import RULES
+from chaosblink.report.graphs import chart_round
 from tests.support.recordings.late_times import (
     BACK,
     EXPERIMENT,

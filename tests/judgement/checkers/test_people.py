@@ -11,10 +11,10 @@ from chaosblink.history import ARRIVALS, Arrival, write_lines
 from chaosblink.judgement.checkers import people, proof
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import load
-from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import judge
-from chaosblink.report import answers
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.report.figures import figures
+from chaosblink.report.overview import answers
 from chaosblink.runs import evidence
 from tests.support.synthetic_run import build
 

@@ -10,15 +10,15 @@ import msgspec
 import pytest
 
 from chaosblink.history import Event, write_lines
-from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers import durability, rounds
-from chaosblink.judgement.checkers._readiness import Readiness, rules_still_hold
+from chaosblink.judgement.checkers.readiness import Readiness, rules_still_hold
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
-from chaosblink.report._overview.scope import OFFERED
-from chaosblink.report._overview.scope import of as scope_of
-from chaosblink.runs import _readiness
+from chaosblink.judgement.size import Size
+from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
+from chaosblink.report.overview.scope import OFFERED
+from chaosblink.report.overview.scope import of as scope_of
+from chaosblink.runs import readiness
 from tests.support.recordings.readiness import a_round, reading
 
 
@@ -53,9 +53,9 @@ def test_a_missing_reading_is_unknown(stored):
 )
 def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch, answers, redundant, verdict):
     left = iter(answers)
-    monkeypatch.setattr(_readiness, "apply_rules", lambda *_, **__: reading(next(left)).rules)
+    monkeypatch.setattr(readiness, "apply_rules", lambda *_, **__: reading(next(left)).rules)
     write_lines(tmp_path / rounds.TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
-    _readiness.record(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
+    readiness.record(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
     assert rules_still_hold.judge(rounds.load(tmp_path), 0).verdict == verdict
 
 
@@ -139,6 +139,6 @@ def test_the_next_round_reuses_only_a_fresh_and_unchanged_reading(tmp_path, monk
     (file := tmp_path / "kill/round-01/readiness.json").parent.mkdir(parents=True)
     file.write_bytes(msgspec.json.encode(Readiness(reading(PASS), reading(after))))
     os.utime(file, (0, 0))
-    monkeypatch.setattr(_readiness, "time", SimpleNamespace(time=lambda: age_s))
-    monkeypatch.setattr(_readiness, "apply_rules", lambda *_, **__: reading(OFF).rules)
-    assert _readiness.before_fault(None, [], tmp_path / "kill/round-02", print) == reading(used)
+    monkeypatch.setattr(readiness, "time", SimpleNamespace(time=lambda: age_s))
+    monkeypatch.setattr(readiness, "apply_rules", lambda *_, **__: reading(OFF).rules)
+    assert readiness.before_fault(None, [], tmp_path / "kill/round-02", print) == reading(used)

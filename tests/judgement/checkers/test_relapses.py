@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement import own_making
+from chaosblink.judgement import client_errors
 from chaosblink.judgement.checkers import outage, relapses, service
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -68,7 +68,7 @@ def test_an_expired_token_is_not_blamed_on_the_fault(reason, start, end, advice)
         return outage.check(recorded, 10_000, paths=[ORDERS])
 
     recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 2 * end)], reason))
-    found = own_making.refusal(recorded, check(recorded), check) or check(recorded)
+    found = client_errors.refusal(recorded, check(recorded), check) or check(recorded)
     assert (found.verdict, advice in found.why) == ("unknown" if advice else "fail", True)
 
 
@@ -80,4 +80,4 @@ def test_the_token_is_not_blamed_if_nothing_was_served_since_a_store_was_hit(rul
     recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 200)], "status:401"))
     recorded.settings |= {"rules": rules, "component": "postgresql"}
     recorded.settings["paths"]["postgresql/fresh"] = {}
-    assert bool(own_making.refusal(recorded, check(recorded), check)) == blamed
+    assert bool(client_errors.refusal(recorded, check(recorded), check)) == blamed

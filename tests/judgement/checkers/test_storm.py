@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.experiments import for_platform
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_loss, storm_redundancy
-from chaosblink.platforms.method_settings import Description
-from chaosblink.report import answers
-from chaosblink.runs import for_platform
+from chaosblink.platforms.file.method_settings import Description
+from chaosblink.report.overview import answers
 
 S = 10**9
 

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.history import STILL_AWAY, Event
-from chaosblink.judgement.checkers.without import served_without
-from chaosblink.report.single_points import single_points
+from chaosblink.judgement.checkers.single_points import served_without
+from chaosblink.report.overview.single_points import single_points
 from tests.support.synthetic_history import T0, a_round, history
 from tests.support.synthetic_scenarios import SECOND
 

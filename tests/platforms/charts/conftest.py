@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from chaosblink.cli._conformance import conformance
+from chaosblink.cli.conformance_command import conformance
 from chaosblink.instances import PlatformError
 
 

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import plugins
+from chaosblink.conformance.charts import helm, objects
+from chaosblink.conformance.charts.reading import every_rule, read_chart
 from chaosblink.instances import PlatformError
-from chaosblink.platforms._charts import helm, objects
-from chaosblink.platforms._charts.reading import every_rule, read_chart
+from chaosblink.system import plugins
 
 SHOP = Path(__file__).with_name("shop")
 SOUND = ("--set", "cnpg.enabled=true,cnpg.cluster.postgresql.synchronous.number=1")

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms._charts import reading
-from chaosblink.report._chart_reading import ChartResult
+from chaosblink.conformance.charts import reading
+from chaosblink.report.chart_reading import ChartResult
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
 Changes = dict[str, str]

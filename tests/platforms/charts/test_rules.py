@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.platforms._charts import objects, reading
-from chaosblink.report._chart_reading import ChartReading
+from chaosblink.conformance.charts import objects, reading
+from chaosblink.report.chart_reading import ChartReading
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
 JOINS = """      retry_join { leader_api_addr = "https://vault-0.vault-internal:8200" }\n"""

@@ -12,18 +12,19 @@ import pytest
 from blinkchamber.local import preflight
 from chaosblink.clients import applications, workload
 from chaosblink.clients.connections import Attempt
-from chaosblink.companions.companion import Companion
 from chaosblink.components import https
 from chaosblink.components.server import Known, Page
+from chaosblink.experiments import refusals
 from chaosblink.history import PATIENT, read_operations
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.postgresql import store as postgresql_store
 from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
-from chaosblink.runs import from_file, refusals, scratch
+from chaosblink.runs import from_file, scratch
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.checked import cache as cache

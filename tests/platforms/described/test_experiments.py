@@ -8,14 +8,15 @@ from pathlib import Path
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import plugins
+from chaosblink.experiments import file_choice, for_platform, storm_plan
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.methods import Description
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import job
 from chaosblink.platforms.kubernetes.described import refusal
-from chaosblink.runs import file_choice, for_platform, from_file, storm_plan
-from chaosblink.runs.options import Options
+from chaosblink.runs import from_file
+from chaosblink.system import plugins
 from tests.support.described.guide import ROOT, blocks
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP, written

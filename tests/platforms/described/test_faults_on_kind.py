@@ -11,7 +11,7 @@ import pytest
 
 from chaosblink.faults.effect import Effect
 from chaosblink.injection.in_cluster import AgentFault
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget

@@ -11,10 +11,10 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.label_selectors import selects
 from tests.support.described.guide import blocks
 from tests.support.described.shop_file import SHOP, written
 from tests.support.kubernetes.fake_api import CONTEXT

@@ -13,11 +13,11 @@ import redis
 from chaosblink.clients import spec, stores, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.stores.final_reads import read_all
-from chaosblink.companions.companion import Companion
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import evidence, from_file, ledger, scratch
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.checked import FOLLOWER, LEADER, start

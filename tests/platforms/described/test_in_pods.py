@@ -7,14 +7,15 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from chaosblink.discovery import pods as inventory
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
-from chaosblink.platforms.kubernetes import _read_only, described, described_rights, inventory, names
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.kubernetes import described, described_rights, names, read_only
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.manifests import render
-from chaosblink.report._overview import scope
-from chaosblink.text_files import FileError
+from chaosblink.report.overview import scope
+from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.described.shop import HERE, box
 from tests.support.kubernetes import local_pods
@@ -136,7 +137,7 @@ def test_conformance_names_every_missing_secret(pods, tmp_path):
     redis = ENTRY | {"secret": "one", "keys": {"ca.crt": "two/ca.crt"}}
     parts = parts_of(tmp_path, redis=redis, sentinel=ENTRY | {"secret": "three"})
     with pytest.raises(PlatformError, match=r"(?s)shop/one .* no Secret two.*shop/three "):
-        _read_only._Forwarded(pods.api, parts, tmp_path)
+        read_only._Forwarded(pods.api, parts, tmp_path)
 
 
 def test_allow_and_describe_ask_for_the_same_keys_of_zitadel(shop):

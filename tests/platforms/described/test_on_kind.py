@@ -21,10 +21,10 @@ import yaml
 
 from chaosblink.history import read_operations
 from chaosblink.injection.journal import awaited
-from chaosblink.locations import RUNS
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs.round import GO_FILE
+from chaosblink.system.locations import RUNS
 from chaosblink.waiting import until
 from tests.support.described import cluster
 from tests.support.described.cluster import VAULT, kubectl, sql

@@ -19,7 +19,8 @@ from chaosblink.history import Operation, write_lines
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.platforms import logs, path_keys, platform_file
+from chaosblink.platforms import logs
+from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.runs import preflight
 from tests.support.described.read_back import client_of
 from tests.support.servers.provider import serving

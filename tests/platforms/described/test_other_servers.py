@@ -8,14 +8,16 @@ import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import components
+from chaosblink.experiments import file_choice, for_platform, single_points
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.methods import Description
-from chaosblink.platforms import platform_file, selectors
+from chaosblink.platforms import selectors
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import described, job
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.runs import file_choice, for_platform, taking_away, without
-from chaosblink.runs.options import Options
-from chaosblink.text_files import FileError
+from chaosblink.runs import taking_away
+from chaosblink.system.text_files import FileError
 from tests.support.described.shop import box
 from tests.support.kubernetes.fake_api import CONTEXT
 
@@ -50,7 +52,7 @@ def opened(shop, monkeypatch):
 
 
 def chosen(target, *names, **options):
-    return without.for_servers(file_choice.experiments(target.parts, Options(names, **options)), target)
+    return single_points.for_servers(file_choice.experiments(target.parts, Options(names, **options)), target)
 
 
 def promised(target, name):
@@ -214,7 +216,7 @@ def test_describe_proposes_the_other_workloads_as_comments(shop):
 
 
 def test_servers_are_counted_in_the_order_of_their_turns(opened):
-    every = without.numbered(chosen(opened(), "each-server-kill")[::-1])
+    every = single_points.numbered(chosen(opened(), "each-server-kill")[::-1])
     assert [each.turn for each in every] == [f"server {n} of 4" for n in range(1, 5)]
 
 

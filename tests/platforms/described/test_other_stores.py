@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink import plugins
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.runs.preflight import remedy
-from chaosblink.text_files import FileError
+from chaosblink.system import plugins
+from chaosblink.system.text_files import FileError
 from tests.support.advice import advice_on
 from tests.support.described.shop import box
 

@@ -9,7 +9,7 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.instances import Service
 from chaosblink.runs import locustfiles, preflight
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.servers.provider import serving
 
 USER = """

@@ -17,10 +17,10 @@ from chaosblink.history import Operation, write_lines
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.platforms import path_keys, platform_file
+from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.runs import preflight
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.described.guide import ROOT
 from tests.support.described.promises import promised
 from tests.support.described.read_back import SERVERS, TOKEN, client_of

@@ -8,15 +8,16 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.environment import CALLERS
+from chaosblink.experiments import for_platform, plan, resolver, variables
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.refusals import UnopenedCluster
 from chaosblink.judgement import promises
-from chaosblink.methods import Description
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.job import FILES
-from chaosblink.runs import for_platform, from_job, plan, resolver, variables
-from chaosblink.runs.options import Options
-from chaosblink.runs.refusals import UnopenedCluster
+from chaosblink.runs import from_job
 from chaosblink.signoff.snapshot import Snapshot
+from chaosblink.system.environment import CALLERS
 from tests.support.described.shop_file import SHOP, written
 
 KILL, STAGED = "postgresql-primary-kill", "postgresql-leader-thaws"

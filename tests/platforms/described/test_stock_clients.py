@@ -7,10 +7,10 @@ import pytest
 from chaosblink.clients import applications
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.products.postgresql import applications as postgresql
 from chaosblink.products.redis import store as redis
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import written
 

@@ -9,14 +9,14 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from chaosblink.clients.locust import SCRIPT
-from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.platform_file import Part
 from chaosblink.products.identity import login, login_forms, openid, trial
 from chaosblink.products.identity.route import OpenIdRoute
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 from tests.support.kubernetes.fake_api import CONTEXT
 from tests.support.servers.provider import serving

@@ -6,8 +6,8 @@ import pytest
 
 from chaosblink.components.entry import CA
 from chaosblink.instances import Instance, Service, joined, name_at
-from chaosblink.platforms import platform_file
-from chaosblink.text_files import FileError
+from chaosblink.platforms.file import platform_file
+from chaosblink.system.text_files import FileError
 from tests.support.user_commands import in_use, written
 
 TWO = {"containers": ["a", "b"]}

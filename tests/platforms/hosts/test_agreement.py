@@ -10,9 +10,9 @@ import pytest
 import redis
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.runs import from_file, preflight
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.hosts.redis_commands import send

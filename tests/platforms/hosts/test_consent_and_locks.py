@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts import consent, locks
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.products.postgresql import description

@@ -6,14 +6,15 @@ import subprocess
 
 import pytest
 
+from chaosblink.experiments import resolver
+from chaosblink.experiments.options import Options
 from chaosblink.faults.effect import FaultError
 from chaosblink.history import read_events, read_final_reads
 from chaosblink.injection import journal
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
-from chaosblink.runs import from_file, resolver
-from chaosblink.runs.options import Options
-from chaosblink.text_files import FileError
+from chaosblink.platforms.file import platform_file
+from chaosblink.runs import from_file
+from chaosblink.system.text_files import FileError
 from tests.support.servers import managed_services
 from tests.support.servers.redis_servers import PASSWORD
 from tests.support.user_commands import CHAOSBLINK, chaosblink, holds, in_use, injected, one_round, written

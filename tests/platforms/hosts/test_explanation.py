@@ -7,7 +7,7 @@ from threading import Event
 import pytest
 import redis
 
-from chaosblink.report import summary
+from chaosblink.report.overview import summary
 from chaosblink.waiting import until
 from tests.support.servers import patroni_servers, redis_servers
 from tests.support.user_commands import one_round, written

@@ -11,11 +11,11 @@ import pytest
 import yaml
 
 from chaosblink.instances import Instance, PlatformError, name_at, reached_at
-from chaosblink.locations import ROOT
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts import consent, engine, undo_needs
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned
-from chaosblink.text_files import FileError
+from chaosblink.system.locations import ROOT
+from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.user_commands import chaosblink, in_use, injected, written
 

@@ -24,11 +24,11 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores import final_reads
 from chaosblink.components import names
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.environment import minimal
 from chaosblink.history import APPLICATIONS, read_operations
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import libpq
 from chaosblink.runs import from_file
+from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
 from tests.support.servers import moving_servers
 from tests.support.servers.managed_services import POSTGRESQL

@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.user_commands import chaosblink, written

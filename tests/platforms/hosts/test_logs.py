@@ -9,7 +9,7 @@ import pytest
 from chaosblink.instances import Service
 from chaosblink.platforms import logs
 from chaosblink.runs import evidence
-from chaosblink.text_files import FileError
+from chaosblink.system.text_files import FileError
 from tests.support.user_commands import in_use, written
 
 SECRET = "s3/cr et"

@@ -16,12 +16,14 @@ import yaml
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import actions, components
+from chaosblink.discovery import server_proposals
+from chaosblink.experiments import file_choice, refusals, single_points
+from chaosblink.experiments.options import Options
 from chaosblink.injection import guardian
-from chaosblink.locations import ROOT
-from chaosblink.platforms import platform_file, server_proposals
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.process import Process
-from chaosblink.runs import file_choice, refusals, taking_away, without
-from chaosblink.runs.options import Options
+from chaosblink.runs import taking_away
+from chaosblink.system.locations import ROOT
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.servers.redis_servers import Machines, until_steady
@@ -91,7 +93,7 @@ def test_the_first_run_lists_these_servers_and_their_commands_and_asks(file):
 def test_a_server_that_does_not_allow_a_fault_is_left_out_alone(file, monkeypatch):
     monkeypatch.setattr(Process, "cannot", lambda server, _: "it would be removed" * (server.name == "b"))
     with in_use(file) as target:
-        every = without.for_servers(file_choice.experiments(target.parts, Options(("each-server-kill",))), target)
+        every = single_points.for_servers(file_choice.experiments(target.parts, Options(("each-server-kill",))), target)
         assert [refusals.on(each, target) for each in every] == ["", "it would be removed", ""]
         with pytest.raises(ActivityFailed, match="it would be removed"):
             taking_away.take_away("kill", "servers.queue/=a", whole_machine=True)

@@ -193,7 +193,7 @@ def test_a_partition_that_cuts_ssh_ends_by_itself_long_before_its_time(lab, monk
 @pytest.mark.usefixtures("patient_proof")
 @pytest.mark.long
 def test_a_peer_that_still_gets_through_is_named(lab, monkeypatch):
-    monkeypatch.setattr("chaosblink.injection._hosted.network._source_towards", lambda _: lab.machines.addresses[PEER])
+    monkeypatch.setattr("chaosblink.injection.hosted.network._source_towards", lambda _: lab.machines.addresses[PEER])
     said = f"is not cut off: redis-{PEER} reaches redis-{VICTIM} at {lab.victim}"
     with in_use(lab.file()) as target, pytest.raises(FaultError, match=said):
         inject(target, "isolate", SELECTOR, clients=False)

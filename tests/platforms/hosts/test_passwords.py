@@ -16,19 +16,19 @@ import pytest
 import redis
 
 from chaosblink import components
-from chaosblink.cli import _conformance
+from chaosblink.cli import conformance_command
 from chaosblink.clients.spec import Spec
-from chaosblink.components import _own_machine, passwords
-from chaosblink.components._discovery import Member, seen_from_here
+from chaosblink.components import own_machine, passwords
 from chaosblink.components.entry import _NAMES, CA
 from chaosblink.components.rules import NotChecked
-from chaosblink.environment import CALLERS
+from chaosblink.discovery.members import Member, seen_from_here
 from chaosblink.instances import Service
-from chaosblink.platforms import platform_file
-from chaosblink.products.postgresql import _discovery as postgresql
-from chaosblink.products.postgresql._failover import apis
+from chaosblink.platforms.file import platform_file
+from chaosblink.products.postgresql import discovery as postgresql
+from chaosblink.products.postgresql.failover import apis
 from chaosblink.products.redis.store import sentinel_client
-from chaosblink.text_files import FileError
+from chaosblink.system.environment import CALLERS
+from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.hosts.from_address import answer, command, described, refusal
@@ -130,11 +130,11 @@ def test_another_users_server_is_known_by_the_owner_of_its_port(monkeypatch):
     monkeypatch.setattr(psutil.Process, "net_connections", hidden)
     with socket.create_server((HERE, 0)) as server:
         if not os.geteuid():
-            assert not _own_machine._listens(psutil.Process(), {server.getsockname()})
+            assert not own_machine._listens(psutil.Process(), {server.getsockname()})
             os.fchown(server.fileno(), 65534, -1)
             monkeypatch.setattr(psutil.Process, "uids", lambda _: SimpleNamespace(effective=65534))
-        assert _own_machine._listens(psutil.Process(), {server.getsockname()})
-        assert not _own_machine._listens(psutil.Process(), {("127.0.0.2", server.getsockname()[1])})
+        assert own_machine._listens(psutil.Process(), {server.getsockname()})
+        assert not own_machine._listens(psutil.Process(), {("127.0.0.2", server.getsockname()[1])})
 
 
 @contextmanager
@@ -252,7 +252,7 @@ def test_a_member_needs_a_name_of_its_cluster(cluster, tmp_path):
 def test_a_local_proxy_leads_to_local_members_but_a_tunnel_does_not(cluster, monkeypatch):
     with tunnel(cluster.ports[1]) as port:
         assert len(described(cluster.url(port))["postgresql"]["processes"]) == 2
-        monkeypatch.setattr(_own_machine, "has_connection", lambda *_: False)  # the server's end is elsewhere
+        monkeypatch.setattr(own_machine, "has_connection", lambda *_: False)  # the server's end is elsewhere
         with cluster.passwords() as sent:
             assert "behind the tunnel" in refusal(cluster.url(port))
     assert sent == [0, 1]
@@ -389,7 +389,7 @@ def test_a_local_balancer_leads_only_to_the_local_members_of_its_cluster(caller,
 
     caller("VAULT_TOKEN", "token")
     with web(sealed(its_cluster)) as (member, sent):
-        monkeypatch.setattr("chaosblink.products.vault._discovery.runs_here", lambda _, at: at.port == member)
+        monkeypatch.setattr("chaosblink.products.vault.discovery.runs_here", lambda _, at: at.port == member)
         pages = vault({}, f"{HERE}:1", f"{HERE}:2") | sealed("ours")
         pages["/v1/sys/ha-status"]["nodes"][0]["api_address"] = f"http://{HERE}:{member}"
         with web(pages) as (port, _):
@@ -410,7 +410,7 @@ def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path,
             "account": {"token": "env:VAULT_TOKEN"},
         }
         file = written(tmp_path, {"vault": entry})
-        with _conformance._opened("test", file, _conformance._with_rules(file)) as (target, _):
+        with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
             [said] = components.of(target, "vault").answers().values()
     assert (said.trouble, sent) == (trouble, [])
 
@@ -515,7 +515,7 @@ def test_the_stock_client_of_a_file_checks_the_masters_name(sets, tmp_path, call
     content = {"redis": {"processes": {"r": f"localhost:{master}"}, "tls": True, **account}}
     content["sentinel"] = {"processes": {"s": f"{HERE}:{sets.start(PASSWORD, 'ours', mymaster=master)}"}, **account}
     file = written(tmp_path, content)
-    with _conformance._opened("test", file, _conformance._with_rules(file)) as (target, _):
+    with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
         write = sentinel_client(Spec("run", str(tmp_path), [], target.instances(), services=target.services()), 1)
         with nullcontext() if works else pytest.raises(redis.ConnectionError, match="is issued for none"):
             write()

@@ -18,7 +18,7 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import read_events
-from chaosblink.injection import _lapses
+from chaosblink.injection import ended_early
 from chaosblink.waiting import until
 from tests.support import user_commands
 from tests.support.claims import free_port
@@ -59,9 +59,9 @@ def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
 def test_a_freeze_that_somebody_else_ends_has_lapsed(file, caller, tmp_path):
     caller("CHAOSBLINK_ROUND", tmp_path)
     with in_use(file) as target, injected(target, "pause", "redis/replica") as effect:
-        _lapses.record(target)
+        ended_early.record(target)
         os.kill(effect.victims[0].pid, signal.SIGCONT)
-        _lapses.record(target)
+        ended_early.record(target)
     events = [event.data["event"] for event in read_events(tmp_path / "timeline.jsonl") if event.kind == "fault"]
     assert events == ["injecting", "bitten", "lapsed", "reverted", "healed"]
 

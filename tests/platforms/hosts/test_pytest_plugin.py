@@ -12,10 +12,10 @@ import redis
 
 from chaosblink.injection import journal
 from chaosblink.judgement import own_tests
-from chaosblink.judgement.recorded_run import read_run
-from chaosblink.platforms import platform_file
+from chaosblink.judgement.deciding.outcome import decide
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.report.outcome import decide
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.waiting import until
 from tests.support.hosts.users_session import session
 from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady

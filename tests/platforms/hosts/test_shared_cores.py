@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
 
 

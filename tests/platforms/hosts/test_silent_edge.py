@@ -13,10 +13,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from chaosblink.locations import ROOT
 from chaosblink.products.postgresql.description import ADVICE as POSTGRESQL
 from chaosblink.products.redis.description import ADVICE as REDIS
 from chaosblink.products.vault.description import ADVICE as VAULT
+from chaosblink.system.locations import ROOT
 from chaosblink.waiting import until
 from tests.support.hosts import over_ssh
 from tests.support.servers.patroni_servers import AS_POSTGRES, BIN

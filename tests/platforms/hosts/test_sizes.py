@@ -5,7 +5,7 @@ import shutil
 import pytest
 import redis
 
-from chaosblink.runs._readiness import _size
+from chaosblink.runs.readiness import _size
 from tests.support.servers import postgresql_servers, redis_servers
 from tests.support.servers.patroni_servers import MISSING
 from tests.support.user_commands import in_use, written

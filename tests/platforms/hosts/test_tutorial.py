@@ -8,7 +8,7 @@ import subprocess
 import pytest
 import yaml
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from tests.support.hosts.podman import EXAMPLE
 from tests.support.hosts.podman import podman as podman
 from tests.support.user_commands import CHAOSBLINK, call

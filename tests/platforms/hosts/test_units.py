@@ -9,8 +9,8 @@ import pytest
 
 from chaosblink.faults import FaultError
 from chaosblink.injection import driver
-from chaosblink.platforms import processes
 from chaosblink.platforms.hosts import process, shell
+from chaosblink.system import processes
 from tests.support.user_commands import in_use, inject, injected, written
 
 pytestmark = pytest.mark.skipif(bool(os.geteuid()), reason="units need root")

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from tests.support.claims import free_port
 from tests.support.laptop import Laptop
 

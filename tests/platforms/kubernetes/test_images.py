@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.locations import PLATFORM
+from chaosblink.system.locations import PLATFORM
 
 RECIPES = sorted(PLATFORM.rglob("*Containerfile"))
 

@@ -9,8 +9,8 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms.platform_file import schema
-from chaosblink.schemas import problems
+from chaosblink.platforms.file.platform_file import schema
+from chaosblink.system.schemas import problems
 from tests.support.kubernetes.fake_api import CONTEXT
 
 Json = dict[str, Any]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from tests.support import zitadel_release
 from tests.support.laptop import DOCKER, Laptop
 

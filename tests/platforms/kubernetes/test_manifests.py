@@ -10,11 +10,11 @@ import yaml
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.release_suite import config_map, render
 from blinkchamber.cluster.values import settle
-from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.system import yaml_files
 from tests.support.kubernetes.fake_api import CONTEXT
 
 

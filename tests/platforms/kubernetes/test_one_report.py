@@ -16,13 +16,13 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cluster import cluster_life
-from blinkchamber.conformance import _after_faults, job
-from blinkchamber.runs import _suite_results
+from blinkchamber.conformance import after_faults, job
+from blinkchamber.runs import suite_results
 from chaosblink.cli import main
+from chaosblink.experiments.options import Options
 from chaosblink.judgement.verdicts import Verdict, read_verdicts
-from chaosblink.locations import ROOT
 from chaosblink.runs import run_folder
-from chaosblink.runs.options import Options
+from chaosblink.system.locations import ROOT
 from tests.support import synthetic_run
 from tests.support.kubernetes.fake_api import CONTEXT
 
@@ -39,7 +39,7 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
         found = [
             Verdict("conformance", command, f"Test of {command}", "", None, None, "", {}, words[command], "", [], "")
         ]
-        _suite_results.store(folder, found)
+        suite_results.store(folder, found)
         return found
 
     def in_a_job(_cluster: Any, _api: Any, command: list[str], *_: Any) -> tuple[int, list[Path]]:
@@ -118,4 +118,4 @@ def test_a_result_that_is_missing_or_old_fails_the_run(target, tmp_path):
 )
 def test_the_suites_follow_only_a_whole_local_run_by_default(monkeypatch, place, options, wanted, follows):
     monkeypatch.setenv("CHAOSBLINK_TARGET", place)
-    assert bool(_after_faults.step("x", options, wanted, print)) == follows
+    assert bool(after_faults.step("x", options, wanted, print)) == follows

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.clients import credentials, routes
-from blinkchamber.runs import _forms_watch
+from blinkchamber.runs import forms_watch
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.workload import login_path
@@ -114,7 +114,7 @@ def test_the_prober_takes_the_session_api_while_the_forms_are_recorded_apart(
     asyncio.run(prober.operate(Attempt("1", 0, 0, 5)))
     assert (fake.seen["session"], fake.seen["userinfo"]) == (1, 1)
     fake.status_of = {"authorize": 503}
-    with _forms_watch.watched(route, tmp_path):
+    with forms_watch.watched(route, tmp_path):
         assert len(read_operations(tmp_path / FORM_LOGINS)) == 1
     assert [(op.outcome, op.reason) for op in read_operations(tmp_path / FORM_LOGINS)] == [
         ("fail", "authorize:503")

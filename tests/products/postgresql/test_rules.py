@@ -13,7 +13,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from chaosblink.products.postgresql import _readings
+from chaosblink.products.postgresql import readings
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.kubernetes import forwarding_api
@@ -270,7 +270,7 @@ def test_a_rule_without_its_right_names_a_grant_that_works(servers, rules):
 
 
 def test_the_server_would_refuse_a_query_that_writes(rules, monkeypatch):
-    monkeypatch.setattr(_readings, "APPLICATION", "CREATE TABLE ours ()")
+    monkeypatch.setattr(readings, "APPLICATION", "CREATE TABLE ours ()")
     assert "read-only transaction" in rules.results()["postgresql-unlogged"].why
 
 

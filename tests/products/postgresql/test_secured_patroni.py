@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from chaosblink import components
-from chaosblink.cli import _conformance
+from chaosblink.cli import conformance_command
 from chaosblink.waiting import until
 from tests.support.hosts.from_address import answer, refusal
 from tests.support.hosts.postgresql_fixes import running
@@ -79,7 +79,7 @@ def test_a_run_learns_the_ttl_without_a_superuser(cluster, tmp_path):
     cluster.sql("db1", "CREATE ROLE app LOGIN")
     cluster.wait_for("db2", "SELECT to_regrole('app') IS NOT NULL")
     file = rules_without(cluster, tmp_path, username="app").file
-    with _conformance._opened("test", file, _conformance._with_rules(file)) as (target, _):
+    with conformance_command._opened("test", file, conformance_command._with_rules(file)) as (target, _):
         assert components.of(target, "postgresql").waits()[0].most_ms == 20_000
 
 

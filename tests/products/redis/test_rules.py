@@ -18,8 +18,8 @@ import psutil
 import pytest
 import redis
 
-from chaosblink import plugins
 from chaosblink.components.rules import LOSS, _Calls, rule
+from chaosblink.system import plugins
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.hosts.podman import CONTAINERS_CONF, STORAGE_CONF

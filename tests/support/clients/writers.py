@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from chaosblink.companions.companion import Companion
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 
 WITHIN = 60

@@ -15,10 +15,10 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.components import tls
-from chaosblink.environment import DESCRIPTION
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.runs import preflight as tried
+from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.shop import box

@@ -14,7 +14,7 @@ from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import chart_names
 from blinkchamber.helm import Helm
-from chaosblink import yaml_files
+from chaosblink.system import yaml_files
 from chaosblink.waiting import until
 from tests.support.chart.third_party import CHARTS
 from tests.support.described.guide import ROOT, blocks

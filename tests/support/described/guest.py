@@ -1,6 +1,6 @@
 """Opens a platform file's target on the fake API."""
 
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from tests.support.kubernetes.fake_api import CONTEXT

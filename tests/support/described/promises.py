@@ -1,10 +1,10 @@
 """The promises that a platform file gives an experiment."""
 
+from chaosblink.experiments import file_choice, for_platform
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
 from chaosblink.judgement import promises
-from chaosblink.methods import Description
-from chaosblink.platforms import platform_file
-from chaosblink.runs import file_choice, for_platform
-from chaosblink.runs.options import Options
+from chaosblink.platforms.file import platform_file
 from tests.support.described.shop_file import written
 
 

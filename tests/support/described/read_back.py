@@ -2,7 +2,7 @@
 
 from chaosblink.clients import workload
 from chaosblink.clients.spec import Spec
-from chaosblink.platforms import path_keys, platform_file
+from chaosblink.platforms.file import path_keys, platform_file
 from tests.support.described.shop_file import written
 
 SERVERS = "postgresql: {containers: [db], service: 'db:5432'}\n"

@@ -9,10 +9,10 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.label_selectors import selects
 from tests.support.kubernetes.fake_api import CONTEXT
 
 HERE = "/api/v1/namespaces/shop"

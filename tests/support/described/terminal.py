@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster import chart_names
-from chaosblink.locations import RUNS
 from chaosblink.platforms.kubernetes import names
+from chaosblink.system.locations import RUNS
 from tests.support.described import cluster
 from tests.support.described.cluster import call, kubectl
 from tests.support.described.guide import ROOT

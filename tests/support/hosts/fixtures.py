@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from chaosblink import environment
 from chaosblink.platforms.hosts import target
+from chaosblink.system import environment
 from tests.support.servers import docker_daemon
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.locations import ROOT
+from chaosblink.system.locations import ROOT
 from chaosblink.waiting import until
 from tests.support.user_commands import call
 

@@ -11,7 +11,7 @@ from aiohttp import web
 from kubernetes import client
 
 from chaosblink.platforms import CONTEXT
-from chaosblink.platforms.kubernetes import _read_only
+from chaosblink.platforms.kubernetes import read_only
 from chaosblink.platforms.kubernetes.api import Api
 from tests.support.claims import free_port
 
@@ -73,7 +73,7 @@ def serving(monkeypatch, pods, password):
     (thread := threading.Thread(target=loop.run_forever)).start()
     configuration = client.Configuration(f"http://127.0.0.1:{port}")
     configuration.proxy = None
-    monkeypatch.setattr(_read_only, "connect", lambda _: Api(configuration, "mine"))
+    monkeypatch.setattr(read_only, "connect", lambda _: Api(configuration, "mine"))
     monkeypatch.setenv(CONTEXT, "mine")
     try:
         yield state

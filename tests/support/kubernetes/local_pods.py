@@ -10,8 +10,8 @@ from subprocess import PIPE
 from aiohttp import web
 from kubernetes import client
 
+from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.kubernetes.api import Api
-from chaosblink.platforms.kubernetes.label_selectors import selects
 
 NAMESPACE = "shop"
 

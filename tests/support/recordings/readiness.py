@@ -6,10 +6,10 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.judgement._size import Size
-from chaosblink.judgement.checkers._readiness import Readiness, Reading
+from chaosblink.judgement.checkers.readiness import Readiness, Reading
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.rule_results import PASS, RuleResult
+from chaosblink.judgement.size import Size
+from chaosblink.recording.rule_results import PASS, RuleResult
 
 
 def reading(status: str | None, **sizes: Size | None) -> Reading:

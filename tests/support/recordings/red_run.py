@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from rich.console import Console
 
-from chaosblink.report._cells.answer import Answer
-from chaosblink.report._overview.fault_row import Fault
-from chaosblink.report.summary import Summary
+from chaosblink.report.cells.answer import Answer
+from chaosblink.report.overview.fault_row import Fault
+from chaosblink.report.overview.summary import Summary
 from chaosblink.report.terminal import print_summary
 
 WRITES = Answer("up to 4 s", "6 s", "pass", {"promised": 6000, "judged": 4000}, figure="4 s", limit="6 s")

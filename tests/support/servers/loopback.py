@@ -20,8 +20,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.certificates import builder
 from chaosblink.platforms import Instance
+from chaosblink.system.certificates import builder
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 

@@ -18,7 +18,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink import certificates
+from chaosblink.system import certificates
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.servers.managed_services import AS_OWNER, POSTGRESQL, _started

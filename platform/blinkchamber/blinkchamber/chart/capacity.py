@@ -17,9 +17,9 @@ from typing import Any, NamedTuple
 import psutil
 
 from blinkchamber.components.identity import runs_program
-from chaosblink.environment import for_tools
-from chaosblink.limits import _real_cores, allowed_cores, control_groups, numbers_in
 from chaosblink.observer.machine import watched
+from chaosblink.system.environment import for_tools
+from chaosblink.system.limits import _real_cores, allowed_cores, control_groups, numbers_in
 
 GIB = 2**30
 

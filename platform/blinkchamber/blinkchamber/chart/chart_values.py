@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 
 from blinkchamber.chart import helm_syntax
 from blinkchamber.locations import CHART
-from chaosblink import scalars, schemas, text_files, yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.system import scalars, schemas, text_files, yaml_files
 
 Values = dict[str, Any]
 ALONE = ("local", "off", "false", "no", "0")

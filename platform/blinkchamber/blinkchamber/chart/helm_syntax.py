@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from chaosblink import yaml_files
+from chaosblink.system import yaml_files
 
 Values = dict[str, Any]
 NAME = r"(?:\\.|[^\\=\[,.])+"

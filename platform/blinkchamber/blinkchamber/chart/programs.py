@@ -10,9 +10,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from chaosblink.environment import for_tools, minimal
 from chaosblink.instances import PlatformError
-from chaosblink.state import state_root, unwritable
+from chaosblink.system.environment import for_tools, minimal
+from chaosblink.system.state import state_root, unwritable
 
 ANSWERS_WITHIN_S = 30.0
 """Seconds for a program to print its version; it may have to read 400 MB from a slow disk."""

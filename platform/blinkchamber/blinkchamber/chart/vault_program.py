@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.chart import _vault_download
+from blinkchamber.chart import vault_download
 from blinkchamber.chart.programs import Program
 from chaosblink.instances import PlatformError
 
@@ -30,7 +30,7 @@ def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
         with suppress(PlatformError):
             return find()[0]
     try:
-        program, version = find(str(_vault_download.fetch(progress)))
+        program, version = find(str(vault_download.fetch(progress)))
     except PlatformError as error:
         problem = f"HashiCorp Vault cannot be fetched ({str(error).removesuffix(f': {HOW_TO_GET}')})"
         raise PlatformError(f"{problem}: {HOW_TO_GET}, or test OpenBao with --set vault.product=openbao") from None

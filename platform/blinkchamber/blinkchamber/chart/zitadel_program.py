@@ -13,8 +13,8 @@ from typing import Any
 from blinkchamber.chart.programs import Program, _cached
 from blinkchamber.components.identity import runs_program
 from blinkchamber.locations import SCRIPTS
-from chaosblink.environment import for_tools, of_caller
 from chaosblink.instances import PlatformError
+from chaosblink.system.environment import for_tools, of_caller
 
 _RELEASE = "release"
 """The value of zitadel.program that means the official release."""

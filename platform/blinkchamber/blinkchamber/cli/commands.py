@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from blinkchamber.cli import _set_up, doctor, extended, suite_commands
+from blinkchamber.cli import doctor, extended, set_up, suite_commands
 from blinkchamber.cli import platform_commands as platform
 from chaosblink.cli.help_page import Tasks
 
@@ -12,7 +12,7 @@ TASKS: Tasks = {
         platform.packages: "Install the Debian packages of a local BlinkChamber.",
     },
     "Use a cluster": {
-        _set_up.set_up: "Create test accounts, and print a platform file.",
+        set_up.set_up: "Create test accounts, and print a platform file.",
     },
     "Start and inspect BlinkChamber, the example platform": {
         platform.up: "Bring up a platform and wait until it is healthy.",

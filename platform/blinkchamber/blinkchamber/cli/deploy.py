@@ -15,7 +15,7 @@ from chaosblink.cli.errors import CommandLine
 from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import TARGET
-from chaosblink.terminal import use_utf8
+from chaosblink.system.terminal import use_utf8
 
 DEFAULT_CONTEXT = "kind-blinkchamber"
 """The cluster of scripts/create-kind-cluster.sh. Any other must be named."""
@@ -192,10 +192,10 @@ def test(context: str) -> None:
 @main.command("fetch-vault")
 def _fetch_vault() -> None:
     """Download HashiCorp Vault (licence BUSL-1.1) unless it is cached, and print the program's path."""
-    from blinkchamber.chart import _vault_download
+    from blinkchamber.chart import vault_download
 
     try:
-        click.echo(_vault_download.fetch(lambda line: click.echo(f"{line}; its licence is BUSL-1.1", err=True)))
+        click.echo(vault_download.fetch(lambda line: click.echo(f"{line}; its licence is BUSL-1.1", err=True)))
     except PlatformError as error:
         raise PlatformError(f"HashiCorp Vault cannot be fetched ({error}): see docs/guides/vault.md") from None
 

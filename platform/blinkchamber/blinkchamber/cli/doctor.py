@@ -18,16 +18,16 @@ from typing import Any
 import click
 import psutil
 
-from blinkchamber.chart import _vault_download, capacity, vault_program
+from blinkchamber.chart import capacity, vault_download, vault_program
 from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
 from blinkchamber.local.target import read_record, standing
-from chaosblink.environment import for_tools
-from chaosblink.limits import allowed_cores
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
-from chaosblink.state import nearest, state_root
+from chaosblink.system.environment import for_tools
+from chaosblink.system.limits import allowed_cores
+from chaosblink.system.locations import PLATFORM
+from chaosblink.system.state import nearest, state_root
 
 LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"
 PURPOSES = {
@@ -183,7 +183,7 @@ def _programs() -> list[Check]:
 
 def _vault() -> list[Check]:
     name = "HashiCorp Vault"
-    if not os.path.lexists(cached := _vault_download.place()):
+    if not os.path.lexists(cached := vault_download.place()):
         return [Check(name, False, "not downloaded yet; a new platform fetches it, unless it runs OpenBao")]
     try:
         program, version = vault_program.find(str(cached))

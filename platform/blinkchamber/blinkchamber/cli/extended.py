@@ -17,7 +17,7 @@ from blinkchamber.cli import own_chart, suite_commands
 from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
 from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
-from chaosblink.cli import _conformance, _watch, cluster_commands, run_commands
+from chaosblink.cli import cluster_commands, conformance_command, run_commands, watch_command
 from chaosblink.cli.options import Duration, progress
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
@@ -96,18 +96,18 @@ def run(
     if choices["listing"]:
         click.echo(run_commands.installed_table())
         return
-    from blinkchamber.conformance import _after_faults
+    from blinkchamber.conformance import after_faults
     from blinkchamber.runs.run import run as run_chaos
 
     options, earlier = run_commands.read_choices(choices)
     if (options.variables or options.var_files) and _place() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
     say = progress()
-    suites = _after_faults.step(choices["name"], options, conformance, say)
+    suites = after_faults.step(choices["name"], options, conformance, say)
     sys.exit(run_chaos(choices["name"], options, keep, overrides, say, earlier, suites, include))
 
 
-@_extends(_watch.watch, context_settings=_watch.watch.context_settings)
+@_extends(watch_command.watch, context_settings=watch_command.watch.context_settings)
 @name_option
 @click.option("--seconds", type=Duration(0.001), help="Without a command: stop after this time (30, 90s, 2m).")
 def watch(seconds: float | None, **choices: Any) -> None:
@@ -119,7 +119,7 @@ def watch(seconds: float | None, **choices: Any) -> None:
     elif seconds and choices["words"]:
         raise PlatformError("your command is never ended: leave out --seconds")
     else:
-        _engine(_watch.watch, **choices)
+        _engine(watch_command.watch, **choices)
 
 
 @_extends(run_commands.rollback)
@@ -153,7 +153,7 @@ def describe(name: str, own: bool, **options: Any) -> None:
         _engine(cluster_commands.describe, name=name, **options)
 
 
-@_extends(_conformance.conformance, *suite_commands.conformance.params)
+@_extends(conformance_command.conformance, *suite_commands.conformance.params)
 def _both_conformances(
     name: str,
     platforms: tuple[Path, ...],
@@ -176,7 +176,7 @@ def _both_conformances(
         raise PlatformError(f"{option} runs no suites: it takes only --context, --output, --strict and --verbose")
     if platforms or addresses or reads_files:
         chosen = {"platforms": platforms, "addresses": addresses, "output": output}
-        _engine(_conformance.conformance, name=name, **chosen, **of_chart)
+        _engine(conformance_command.conformance, name=name, **chosen, **of_chart)
     elif output:
         raise PlatformError("--output needs --platform, --from, --chart or --manifests")
     else:

@@ -16,9 +16,9 @@ from blinkchamber.cli.programs import exit_code_of
 from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held, state_of
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
+from chaosblink.system.locations import PLATFORM
 
 
 @click.command()

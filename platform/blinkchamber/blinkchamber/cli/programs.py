@@ -6,7 +6,7 @@ import contextlib
 import signal
 import subprocess
 
-from chaosblink.interrupts import postponed
+from chaosblink.system.interrupts import postponed
 
 ENDS_WITHIN_S = 15
 

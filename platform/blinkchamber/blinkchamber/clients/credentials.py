@@ -18,7 +18,7 @@ from chaosblink.components import https
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 
 PATH = "secret/data/zitadel/login-client"
 IDS = ("client_id", "api_client_id", "login_client_id")

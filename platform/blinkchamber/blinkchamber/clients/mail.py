@@ -26,10 +26,10 @@ from chaosblink.clients.connections import Attempt, Path, Refused, turns
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.store import Reader
-from chaosblink.companions.companion import take_precedence
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
 from chaosblink.instances import Instance
+from chaosblink.system.child_process import take_precedence
 from chaosblink.waiting import Timeout, until
 
 PEOPLE = 8

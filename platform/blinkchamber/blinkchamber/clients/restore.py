@@ -17,11 +17,11 @@ from blinkchamber.local.target import LocalTarget
 from chaosblink.clients import stores
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.final_reads import failed_read
-from chaosblink.companions.companion import what_went_wrong
 from chaosblink.history import FinalRead
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
+from chaosblink.system.child_process import what_went_wrong
 from chaosblink.waiting import require
 
 PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}

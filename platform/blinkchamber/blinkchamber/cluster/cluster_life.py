@@ -17,20 +17,20 @@ import filelock
 
 from blinkchamber import creator
 from blinkchamber.cluster import values
-from blinkchamber.cluster._children import run_to_end
+from blinkchamber.cluster.children import run_to_end
 from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
 from blinkchamber.cluster.target import state_of
 from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
 from blinkchamber.node_driver.nodes import state_name
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import CONTEXT, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
 from chaosblink.runs import run_folder
 from chaosblink.runs.jobs import follow
-from chaosblink.state import state_root
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.state import state_root
 
 Progress = Callable[[str], None]
 REDUNDANT_WITHIN_S = 240

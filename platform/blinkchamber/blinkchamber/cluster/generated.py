@@ -17,10 +17,10 @@ from blinkchamber.local import secret_files
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.components.entry import CA as CA_FILE
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.names import NAMESPACE
+from chaosblink.system import yaml_files
 
 WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
 WEBHOOK = f"{WEBHOOKS}/{chart_names.INJECTOR}"

@@ -16,7 +16,7 @@ from blinkchamber.chart.capacity import fitting, here, said
 from blinkchamber.chart.chart_values import cheap, complete, laid_over, overridden, security_of, with_text_variables
 from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.chart.zitadel_program import refuse_unfit
-from blinkchamber.cluster import _vault_product, cert_manager, chart_names, generated, zitadel
+from blinkchamber.cluster import cert_manager, chart_names, generated, vault_product, zitadel
 from blinkchamber.cluster.chart_names import is_kind
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
@@ -24,13 +24,13 @@ from blinkchamber.components.identity import runs_program
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.locations import CHART
-from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.system import text_files, yaml_files
+from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import require
 
 Progress = Callable[[str], None]
@@ -118,7 +118,7 @@ class Release:
         if is_kind(self.api.cluster):
             self._progress(said(KIND, here(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
-        chosen = _vault_product.settle(self.api, chosen)
+        chosen = vault_product.settle(self.api, chosen)
         self._apply_webhook(chosen)
         with self._watched("install") as client:
             client.install(CHART, chosen, within)

@@ -14,8 +14,6 @@ import yaml
 from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
-from chaosblink import subject
-from chaosblink.environment import SUMMARY_FOLLOWS, WORKER_PODS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
@@ -24,6 +22,8 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, in_suite
+from chaosblink.system import subject
+from chaosblink.system.environment import SUMMARY_FOLLOWS, WORKER_PODS
 
 NAMES = {
     "platform_namespaces": list(chart_names.PLATFORM_NAMESPACES),

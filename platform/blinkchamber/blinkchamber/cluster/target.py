@@ -15,7 +15,6 @@ from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.chart_names import FROM_HOST
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
 from blinkchamber.cluster.release_suite import command_options, guard
-from chaosblink import limits, text_files
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -23,7 +22,8 @@ from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.names import in_pod
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
-from chaosblink.state import state_root, write_private
+from chaosblink.system import limits, text_files
+from chaosblink.system.state import state_root, write_private
 
 ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
 

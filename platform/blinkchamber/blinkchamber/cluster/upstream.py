@@ -11,19 +11,19 @@ import httpx
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, laid_over, merged
-from blinkchamber.cluster import _vault_product, chart_names, zitadel
+from blinkchamber.cluster import chart_names, vault_product, zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret, serves
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import PART_OF
 from blinkchamber.cluster.values import of_release
 from blinkchamber.locations import SCRIPTS
-from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError, one_line
-from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes.allowing import existing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, of_context
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.system import text_files, yaml_files
+from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import require
 
 UPSTREAM = PLATFORM / "upstream"
@@ -61,7 +61,7 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
     context = platform.api.cluster
     if complete(chosen)["tls"]["everywhere"]:
         raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
-    if _vault_product.volumes(platform.api):
+    if vault_product.volumes(platform.api):
         raise PlatformError(
             f"{context} has the data of our chart's Vault, which Vault's own chart cannot unseal: "
             f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"

@@ -12,12 +12,12 @@ from typing import Any
 
 from blinkchamber.chart.chart_values import laid_over, merged
 from blinkchamber.cluster import chart_names
-from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.allowing import existing
 from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.system import yaml_files
 
 
 def of_release(api: Api) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
 from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
-from chaosblink.components._deployment import Deployment
+from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import Answer, Known, Redundancy
 from chaosblink.instances import Instance, name_at
 from chaosblink.products.postgresql.server import Sql

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.judgement import promises
-from chaosblink.locations import ROOT
+from chaosblink.system import yaml_files
+from chaosblink.system.locations import ROOT
 
 TARGETS = ("local", "kubernetes")
 NOTHING = "none yet"

@@ -14,7 +14,7 @@ import pytest
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.redaction import ways_to_write
+from chaosblink.system.redaction import ways_to_write
 
 WITHIN_S = 20.0
 DOES_NOT_APPLY = "does not apply: "

@@ -18,18 +18,18 @@ from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
-from blinkchamber.runs import _suite_results
+from blinkchamber.runs import suite_results
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
 from chaosblink.judgement.checkers.facts import What, is_about
+from chaosblink.judgement.deciding import circumstances
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
-from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.report import circumstances
-from chaosblink.report.outcome import decide
-from chaosblink.report.publish import publish
+from chaosblink.publish.outputs import publish
 from chaosblink.runs import run_folder
-from chaosblink.terminal import aligned
+from chaosblink.system.locations import IN_CHECKOUT
+from chaosblink.system.terminal import aligned
 from chaosblink.waiting import until
 
 TURN_S = 180.0
@@ -83,12 +83,12 @@ def run_conformance(
     chosen, workers = suites(names), WORKERS if workers is None else workers
     if cluster := cluster_life.of(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
-        _suite_results.remember(name, "conformance", None)
+        suite_results.remember(name, "conformance", None)
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
         for found in (folder / CONFORMANCE for folder in folders):
-            _suite_results.remember(name, "conformance", found.parent)
+            suite_results.remember(name, "conformance", found.parent)
             if into and found.exists():
-                _suite_results.store(into, _suite_results.stored(found))
+                suite_results.store(into, suite_results.stored(found))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
@@ -124,7 +124,7 @@ def run_procedures(name: str, only: str) -> int:
     """
     if not cluster_life.of(name):
         raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
-    _suite_results.remember(name, "procedures", None)
+    suite_results.remember(name, "procedures", None)
     cluster.program()
     target, files = open_target(name), sorted((SUITES / "procedures").glob("test_*.py"))
     with shared(target), target.hold():
@@ -164,7 +164,7 @@ def _try(
         facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
         (folder / "run.json").write_text(json.dumps(facts, indent=1))
         if kind == "procedures":
-            _suite_results.remember(target.name, kind, folder)
+            suite_results.remember(target.name, kind, folder)
     page = publish(folder)
     _print(verdicts)
     click.echo(f"report: {page}")
@@ -191,7 +191,7 @@ def _record(
     ]
     code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
     verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
-    _suite_results.store(folder, verdicts)
+    suite_results.store(folder, verdicts)
     _store_ending(folder, code, {verdict.verdict for verdict in verdicts})
     return verdicts
 

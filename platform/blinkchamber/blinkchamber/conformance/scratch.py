@@ -19,8 +19,8 @@ import httpx
 from blinkchamber.local import preflight
 from blinkchamber.local.certificates import Authority
 from blinkchamber.locations import CHART
-from chaosblink.environment import minimal
-from chaosblink.state import write_private
+from chaosblink.system.environment import minimal
+from chaosblink.system.state import write_private
 from chaosblink.waiting import until
 
 COMES_UP_WITHIN = 30.0

@@ -16,10 +16,10 @@ from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.clients.workload import LOGIN_DEADLINE
-from chaosblink.companions.companion import Companion
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 
 LEADERS = ("postgresql/primary", "redis/master@1")

@@ -14,7 +14,8 @@ from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.faults import Card, Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
-from chaosblink.platforms import Instance, processes
+from chaosblink.platforms import Instance
+from chaosblink.system import processes
 from chaosblink.waiting import until
 
 WITHIN_S = 15.0

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from chaosblink.faults import _storage
-from chaosblink.faults._nearby import Nearby
+from chaosblink.faults import storage
 from chaosblink.faults.disks import WRITES, NoSpace
+from chaosblink.faults.local_verbs import Nearby
 from chaosblink.platforms import Instance
 
 
 class _InDataFolders(Nearby):
     def _plan_full_disk(self, instance: Instance) -> list[str]:
-        if _storage.of_product(instance.component):
+        if storage.of_product(instance.component):
             return super()._plan_full_disk(instance)
         data = self._target.state.resolve() / "instances" / instance.name / "data"
         return [WRITES, "On a real full disk, overwrites still succeed, and new files fail too.", str(data)]

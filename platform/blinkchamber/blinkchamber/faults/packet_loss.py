@@ -7,9 +7,9 @@ from functools import partial
 
 from blinkchamber.local import network
 from chaosblink.faults import links
-from chaosblink.faults._nearby import Nearby
-from chaosblink.faults._nearby_network import NearbyNetwork
-from chaosblink.faults._verbs import Span
+from chaosblink.faults.local_network import NearbyNetwork
+from chaosblink.faults.local_verbs import Nearby
+from chaosblink.faults.verbs import Span
 from chaosblink.platforms.hosts import rules
 
 

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 
 from blinkchamber.local.target import LocalTarget
-from chaosblink import _traits, components
+from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.faults.pause import Pause
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, REJOINING
@@ -27,6 +27,7 @@ from chaosblink.injection.staged import (
 )
 from chaosblink.injection.stages import Sighting, electors_of, peers_of
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.recording import traits
 from chaosblink.waiting import Timeout, until
 
 POLL_S = 0.002
@@ -109,7 +110,7 @@ def logged_at(line: str) -> int:
 def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Effect:
     """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
-        first = inject(target, staging.fault, staging.victim, ttl, **_traits.at_a_stage(staging.fault))
+        first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
         end = _ending(target, first, old) if staging.then == REVERT else None
         with _precedence():
             if staging.stage == ELAPSED:
@@ -148,7 +149,7 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
         for each in possible:
             selector, victims = f"{each.component}/{staging.whom}", [snapshot(target, each)]
             entries[each.name] = journal.plan(
-                target, staging.then, _traits.at_a_stage(staging.then), selector, victims, ttl
+                target, staging.then, traits.at_a_stage(staging.then), selector, victims, ttl
             )
             guardian.arm(journal.path(target, entries[each.name].id))
         yield entries

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink import text_files
+from chaosblink.publish.outputs import write_page
 from chaosblink.report import conditions
-from chaosblink.report.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
-from chaosblink.report.publish import write_page
+from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
+from chaosblink.system import text_files
 
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")

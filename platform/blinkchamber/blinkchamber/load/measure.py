@@ -20,11 +20,12 @@ from typing import Any
 import psutil
 
 from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
-from chaosblink import components, text_files
+from chaosblink import components
 from chaosblink.clients.locust import SCRIPT, against, alone, environment
-from chaosblink.environment import clean
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
+from chaosblink.system import text_files
+from chaosblink.system.environment import clean
 from chaosblink.waiting import until
 
 

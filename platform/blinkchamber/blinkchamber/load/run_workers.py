@@ -15,13 +15,13 @@ from typing import Any
 
 from blinkchamber.cluster.release_suite import ReleaseJob
 from chaosblink.clients import locust
-from chaosblink.companions.companion import Companion
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import rates
+from chaosblink.system.child_process import Companion
+from chaosblink.system.interrupts import undisturbed
 from chaosblink.waiting import until
 
 LOOK_EVERY_S = 0.25

@@ -12,9 +12,9 @@ from typing import Any
 from blinkchamber.cluster.release_suite import ReleaseJob
 from blinkchamber.load.steps import LOGIN, SETUP
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
+from chaosblink.system.interrupts import undisturbed
 
 Say = Callable[[str], None]
 CONNECT_WITHIN_S = 120

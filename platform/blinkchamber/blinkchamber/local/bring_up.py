@@ -37,9 +37,9 @@ from blinkchamber.local.target import (
 )
 from blinkchamber.locations import CHART
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.interrupts import undisturbed
-from chaosblink.ownership import usual_umask
-from chaosblink.state import state_root, write_private
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.ownership import usual_umask
+from chaosblink.system.state import state_root, write_private
 from chaosblink.waiting import Timeout, require, until
 
 Progress = Callable[[str], None]

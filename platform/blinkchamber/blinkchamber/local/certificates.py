@@ -8,8 +8,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from chaosblink.certificates import authority, issue_files, private_pem
-from chaosblink.state import write_private
+from chaosblink.system.certificates import authority, issue_files, private_pem
+from chaosblink.system.state import write_private
 
 LIFETIME = datetime.timedelta(days=30)
 """Long enough for any run, short enough that a forgotten platform's CA soon expires."""

@@ -14,8 +14,8 @@ from blinkchamber.components.deployed import Group
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.local import network, unpacked
 from chaosblink.components import Server
-from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.system.environment import minimal
 
 IDENTITY_HOST = "identity.blinkchamber.test"
 VAULT_HOST = "vault.blinkchamber.test"

@@ -21,10 +21,10 @@ from typing import TYPE_CHECKING, Any
 
 import psutil
 
-from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
-from chaosblink.state import state_root
+from chaosblink.system.environment import minimal
+from chaosblink.system.state import state_root
 
 if TYPE_CHECKING:
     from blinkchamber.local.layout import Layout

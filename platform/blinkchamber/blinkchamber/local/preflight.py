@@ -22,12 +22,12 @@ from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import state_of
 from blinkchamber.locations import CHART
-from chaosblink import text_files
-from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
-from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms.interface import DEFAULT_NAME
-from chaosblink.state import nearest, state_root, unwritable, user_name
+from chaosblink.system import text_files
+from chaosblink.system.environment import minimal
+from chaosblink.system.locations import IN_CHECKOUT
+from chaosblink.system.state import nearest, state_root, unwritable, user_name
 
 PACKAGES = {
     "redis-server": "redis-server",

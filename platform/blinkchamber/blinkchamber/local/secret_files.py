@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Iterable
 from pathlib import Path
 
-from chaosblink.state import write_private
+from chaosblink.system.state import write_private
 
 FOR_IDENTITY = ("login-client-token", "user-password", "api-secret")
 """Passwords that identity gets from Vault, and not as files."""

@@ -18,10 +18,10 @@ import psutil
 from supervisor.xmlrpc import Faults, SupervisorTransport
 
 from blinkchamber.local.layout import Layout, becoming, enter, environment
-from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.locations import PLATFORM
-from chaosblink.platforms.processes import started
+from chaosblink.system.environment import minimal
+from chaosblink.system.locations import PLATFORM
+from chaosblink.system.processes import started
 from chaosblink.waiting import require, until
 
 

@@ -19,13 +19,13 @@ from blinkchamber.cluster.chart_names import WHOLE_NODE
 from blinkchamber.local import knocks, network
 from blinkchamber.local.layout import Layout, enter, environment
 from blinkchamber.local.supervisor import Supervisor
-from chaosblink import text_files
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.environment import forget_network
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.holding import holder_of
 from chaosblink.platforms.interface import DEFAULT_NAME
-from chaosblink.state import ROOTS_STATE, state_root
+from chaosblink.system import text_files
+from chaosblink.system.environment import forget_network
+from chaosblink.system.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
 STOPS_WITHIN = 30.0

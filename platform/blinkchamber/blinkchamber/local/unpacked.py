@@ -17,8 +17,8 @@ from functools import cache
 from pathlib import Path
 
 from blinkchamber.locations import CHART
-from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
+from chaosblink.system.environment import for_tools
 
 FIRST_ID = 65000
 """Debian's policy (9.2.2) reserves the ids from here on, so that no package and no user has them."""

@@ -14,9 +14,9 @@ from blinkchamber.chart import zitadel_clients, zitadel_program
 from blinkchamber.components.identity import runs_program
 from blinkchamber.local.layout import run_as
 from blinkchamber.local.target import LocalTarget
-from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
-from chaosblink.state import write_private
+from chaosblink.system.environment import minimal
+from chaosblink.system.state import write_private
 
 
 def program(values: dict[str, Any], namespaces: bool, progress: Callable[[str], None] = lambda _: None) -> Path | None:

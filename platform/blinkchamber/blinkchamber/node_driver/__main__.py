@@ -14,7 +14,6 @@ from blinkchamber.cluster.release_suite import guard
 from blinkchamber.node_driver.guardian import arm
 from blinkchamber.node_driver.nodes import Machine, Nodes, alone, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
-from chaosblink.companions import companion
 from chaosblink.injection.agent.server import RunsToken, application, serve
 from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
@@ -22,7 +21,8 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import PORT
 from chaosblink.platforms.kubernetes.api import Api, of_context
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
-from chaosblink.state import write_private
+from chaosblink.system import child_process
+from chaosblink.system.state import write_private
 
 
 def main() -> int:
@@ -53,7 +53,7 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
 
     guardian, stop = Guardian(nodes.state, lambda: nodes), asyncio.Event()
     app = application(HostVerbs(nodes, machine, arm), guardian, RunsToken(api).holds)
-    life = asyncio.create_task(companion.watch(stop))
+    life = asyncio.create_task(child_process.watch(stop))
     try:
         await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)
     finally:

@@ -16,7 +16,8 @@ from blinkchamber.node_driver.nodes import Nodes
 from chaosblink.faults import Driver, made
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of
 from chaosblink.faults.isolate import Isolate
-from chaosblink.platforms import Instance, processes
+from chaosblink.platforms import Instance
+from chaosblink.system import processes
 from chaosblink.waiting import until
 
 DEATH_S, STATE_S = 10.0, 10.0

@@ -12,11 +12,11 @@ import filelock
 
 from blinkchamber.cluster.chart_names import cluster_of, is_kind
 from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
-from chaosblink.companions.companion import Companion
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.state import state_root
+from chaosblink.system.child_process import Companion
+from chaosblink.system.state import state_root
 from chaosblink.waiting import Timeout, until
 
 READY_S = 60.0

@@ -19,7 +19,7 @@ from chaosblink.injection.agent.node import Subject, Subjects
 from chaosblink.injection.agent.partition import Network, Partition, replace_table
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 from chaosblink.platforms.hosts import rules
-from chaosblink.state import state_root
+from chaosblink.system.state import state_root
 
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
 CONTROL_PLANE = "control-plane"

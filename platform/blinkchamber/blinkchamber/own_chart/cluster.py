@@ -20,16 +20,16 @@ from blinkchamber.cluster import cluster_life
 from blinkchamber.cluster.chart_names import PREFIX, kept
 from blinkchamber.cluster.target import state_of
 from blinkchamber.own_chart.images import Images, script
-from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import CONTEXT, TARGET
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, of_context
 from chaosblink.platforms.kubernetes.changes import set_aside
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report.verdict_view import counted
-from chaosblink.state import write_private
+from chaosblink.system.environment import for_tools
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.state import write_private
 
 Progress = Callable[[str], None]
 

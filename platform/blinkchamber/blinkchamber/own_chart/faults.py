@@ -7,19 +7,20 @@ from pathlib import Path
 
 from blinkchamber.own_chart.cluster import Kind
 from blinkchamber.own_chart.planning import Plan, Progress
-from chaosblink import _traits
 from chaosblink.cli.options import BAD_INPUT
 from chaosblink.components.other_servers import SERVERS
+from chaosblink.experiments import experiment, file_choice, resolver, single_points
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
+from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import agent_placement, described_rights
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.platform_file import Parts
-from chaosblink.report.earlier import Earlier
-from chaosblink.runs import experiment, file_choice, from_file, from_job, resolver, without
-from chaosblink.runs.options import Options
-from chaosblink.schemas import did_you_mean
-from chaosblink.yaml_files import read_yaml
+from chaosblink.publish.earlier import Earlier
+from chaosblink.recording import traits
+from chaosblink.runs import from_file, from_job
+from chaosblink.system.schemas import did_you_mean
+from chaosblink.system.yaml_files import read_yaml
 
 STARTS = 3
 """Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
@@ -48,15 +49,15 @@ def check_choice(options: Options, plan: Plan, corrections: Json) -> None:
 
 def _names_servers(said: str, kinds: set[str], corrections: Json) -> bool:
     """Return whether a name may be that of an experiment which only the complete platform file defines."""
-    subject, way = without._split(said)
+    subject, way = single_points._split(said)
     own = [name for entry in corrections.values() if isinstance(entry, dict) for name in entry]
     is_node = subject.endswith("-node") and subject.partition("-")[0] in kinds
-    return bool(way and (is_node or subject in own or subject.startswith(f"{without.ONE}-")))
+    return bool(way and (is_node or subject in own or subject.startswith(f"{single_points.ONE}-")))
 
 
 def allow(kind: Kind, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
-    also = tuple(sorted(set(_traits.rights().values()))) if every_fault else ()
+    also = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
     objects = described_rights.needed(kind.api, platform_file.read(file), kind.suite_image, "", also)
     agent_placement.pod_spec(agent_placement.daemon_set(objects)).pop("affinity", None)
     described_rights.grant(kind.api, objects)

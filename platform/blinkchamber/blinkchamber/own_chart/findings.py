@@ -8,15 +8,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from blinkchamber.runs import _suite_results
-from chaosblink import text_files
-from chaosblink.cli import _conformance
-from chaosblink.judgement.recorded_run import RUN
-from chaosblink.judgement.rule_results import FAIL, UNKNOWN
-from chaosblink.platforms._charts import identity
-from chaosblink.report._readiness import Readiness
-from chaosblink.report.publish import publish
+from blinkchamber.runs import suite_results
+from chaosblink.cli import conformance_command
+from chaosblink.conformance.charts import identity
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.recorded_run import RUN
+from chaosblink.recording.rule_results import FAIL, UNKNOWN
+from chaosblink.report.readiness import Readiness
 from chaosblink.runs.rule_verdicts import verdict
+from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN_S = 45.0
@@ -25,10 +25,10 @@ SETTLES_WITHIN_S = 45.0
 
 def conformance(name: str, file: Path) -> Readiness:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
-    readings = list(_conformance._read(name, file))
+    readings = list(conformance_command._read(name, file))
 
     def holds() -> bool:
-        readings.extend(_conformance._read(name, file))
+        readings.extend(conformance_command._read(name, file))
         return readings[-1].status not in (FAIL, UNKNOWN)
 
     if readings[-1].status in (FAIL, UNKNOWN):
@@ -52,9 +52,9 @@ class Findings:
         ran = set(images)
         for folder in (one for one in folders if (one / RUN).exists()):
             if folder == folders[0] and self.readiness.results:
-                _suite_results.store(folder, [verdict(one, self.command) for one in self.readiness.results])
+                suite_results.store(folder, [verdict(one, self.command) for one in self.readiness.results])
             elif folder == folders[0]:
-                _suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
+                suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
             identity.record(folder, self.chart, ran)
             facts = text_files.read_json(folder / RUN)
             facts["warnings"] = [*facts.get("warnings", []), *self.warnings]

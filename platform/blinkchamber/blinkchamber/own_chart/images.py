@@ -11,9 +11,9 @@ from pathlib import Path
 from blinkchamber.cluster import cluster_life
 from blinkchamber.cluster.chart_names import kept
 from blinkchamber.own_chart.planning import Plan
+from chaosblink.conformance.charts.objects import text
+from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
-from chaosblink.platforms._charts.objects import text
-from chaosblink.platforms._charts.release import Release
 
 _BUILT_HERE = re.compile(r"blinkchamber\.test/([a-z0-9][a-z0-9-]*):local")
 _NAME = re.compile(r"\w[\w.:/-]*")

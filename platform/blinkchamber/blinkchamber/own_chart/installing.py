@@ -11,23 +11,23 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from blinkchamber import helm
-from blinkchamber.cluster._children import run_to_end
+from blinkchamber.cluster.children import run_to_end
 from blinkchamber.own_chart import nodes
 from blinkchamber.own_chart.cluster import Kind, with_tools
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
 from blinkchamber.own_chart.planning import DEFINITION, Plan
 from blinkchamber.own_chart.watching import Progress, Watch
-from chaosblink.environment import of_caller
+from chaosblink.conformance.charts.helm import program
+from chaosblink.conformance.charts.objects import at, each, listed, text, texts
 from chaosblink.instances import PlatformError
-from chaosblink.interrupts import undisturbed
-from chaosblink.locations import RUNS
-from chaosblink.platforms._charts.helm import program
-from chaosblink.platforms._charts.objects import at, each, listed, text, texts
 from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing
 from chaosblink.platforms.kubernetes.listing import ready
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.state import write_private
+from chaosblink.system.environment import of_caller
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.locations import RUNS
+from chaosblink.system.state import write_private
 from chaosblink.waiting import require
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 import psutil
 from kubernetes.utils import parse_quantity
 
+from chaosblink.conformance.charts.objects import at, each, flattened, listed, number, plain, text, texts
+from chaosblink.conformance.charts.release import Release, Workload
 from chaosblink.instances import PlatformError
-from chaosblink.platforms._charts.objects import at, each, flattened, listed, number, plain, text, texts
-from chaosblink.platforms._charts.release import Release, Workload
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_placement import REQUIRED
 from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Conflict

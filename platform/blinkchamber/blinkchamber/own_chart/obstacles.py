@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from chaosblink.platforms._charts.objects import at, each, number, text
+from chaosblink.conformance.charts.objects import at, each, number, text
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.listing import ready
 

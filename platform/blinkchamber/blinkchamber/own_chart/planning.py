@@ -10,18 +10,18 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.own_chart._zitadel import ACCOUNT
+from blinkchamber.own_chart.zitadel import ACCOUNT
+from chaosblink.conformance.charts import objects, reading
+from chaosblink.conformance.charts.helm import Chart, Renderer
+from chaosblink.conformance.charts.objects import Object, text
+from chaosblink.conformance.charts.release import SECRET, Release
+from chaosblink.conformance.charts.rules import Subject
 from chaosblink.instances import PlatformError, refuse
-from chaosblink.judgement.rule_results import FAIL
-from chaosblink.locations import RUNS
-from chaosblink.platforms._charts import objects, reading
-from chaosblink.platforms._charts.helm import Chart, Renderer
-from chaosblink.platforms._charts.objects import Object, text
-from chaosblink.platforms._charts.release import SECRET, Release
-from chaosblink.platforms._charts.rules import Subject
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.report._chart_reading import ChartReading
+from chaosblink.recording.rule_results import FAIL
+from chaosblink.report.chart_reading import ChartReading
+from chaosblink.system.locations import RUNS
 
 Progress = Callable[[str], None]
 DEFINITION = "CustomResourceDefinition"

@@ -16,22 +16,22 @@ from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
 from blinkchamber.own_chart.planning import Plan, Progress, Request, check_zitadel, planned
 from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
-from chaosblink import subject
-from chaosblink.components.conformance import RULES_OFF
-from chaosblink.environment import SUMMARY_FOLLOWS
+from chaosblink.conformance.charts import identity, reading
+from chaosblink.conformance.live import RULES_OFF
+from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.rule_results import OFF
-from chaosblink.platforms import path_keys
-from chaosblink.platforms._charts import identity, reading
+from chaosblink.platforms.file import path_keys
+from chaosblink.platforms.file.platform_file import LOCUSTFILE
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.platform_file import LOCUSTFILE
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.report.earlier import Earlier
-from chaosblink.report.publish import print_table
+from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.outputs import print_table
+from chaosblink.recording.rule_results import OFF
 from chaosblink.runs import locustfiles, run_folder
-from chaosblink.runs.options import Options
 from chaosblink.runs.run import check_options
-from chaosblink.state import write_private
+from chaosblink.system import subject
+from chaosblink.system.environment import SUMMARY_FOLLOWS
+from chaosblink.system.state import write_private
 
 
 def run(

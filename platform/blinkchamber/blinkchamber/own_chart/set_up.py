@@ -10,18 +10,21 @@ from pathlib import Path
 import httpx
 import yaml
 
-from blinkchamber.own_chart import _pods, _secrets, _vault, _zitadel
-from chaosblink import components, scalars, schemas, yaml_files
-from chaosblink.components.conformance import RULES_OFF
+from blinkchamber.own_chart import pods, stored_secrets, zitadel
+from blinkchamber.own_chart import vault as own_chart_vault
+from chaosblink import components
+from chaosblink.conformance.live import RULES_OFF
+from chaosblink.discovery import pods as inventory
+from chaosblink.discovery.pod_services import labels
 from chaosblink.instances import PlatformError
-from chaosblink.platforms import path_keys, platform_file
-from chaosblink.platforms.kubernetes import described, inventory
+from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file.label_selectors import selects
+from chaosblink.platforms.file.place_keys import AFTER_START
+from chaosblink.platforms.file.platform_file import NOT_SERVERS, Part, Parts
+from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
-from chaosblink.platforms.kubernetes.inventory_services import labels
-from chaosblink.platforms.kubernetes.label_selectors import selects
-from chaosblink.platforms.place_keys import AFTER_START
-from chaosblink.platforms.platform_file import NOT_SERVERS, Part, Parts
-from chaosblink.text_files import FileError
+from chaosblink.system import scalars, schemas, yaml_files
+from chaosblink.system.text_files import FileError
 
 Progress = Callable[[str], None]
 VAULT, IDENTITY, SENTINEL = "vault", "identity", "sentinel"
@@ -59,7 +62,7 @@ class SetUp:
     def __init__(self, api: Api, namespace: str, corrections: Json, progress: Progress, *, own_cluster: bool) -> None:
         self._api, self._namespace, self._corrections = api, namespace, corrections
         self._progress, self._own_cluster = progress, own_cluster
-        self._vault: _vault.Vault | None = None
+        self._vault: own_chart_vault.Vault | None = None
         self._is_zitadel = False
 
     def advance(self) -> None:
@@ -90,18 +93,20 @@ class SetUp:
         if self._is_ours(content, VAULT):
             vault = self._use_vault(content)
             vault.administrator()
-            mount = content[VAULT].get("mount", _vault.NAME)
-            lines.append(f"in Vault: the KV engine {mount}, the policy {_vault.NAME}, and a token with that policy")
-            lines.append(f"the Secret {vault.part.namespace}/{_vault.ACCOUNT}")
+            mount = content[VAULT].get("mount", own_chart_vault.NAME)
+            lines.append(
+                f"in Vault: the KV engine {mount}, the policy {own_chart_vault.NAME}, and a token with that policy"
+            )
+            lines.append(f"the Secret {vault.part.namespace}/{own_chart_vault.ACCOUNT}")
         if self._is_ours(content, IDENTITY):
             part = _part(content, IDENTITY)
             lines.append(
-                f"in ZITADEL, as the administrator in {_zitadel.administrator(self._api, part).source}: "
-                f"{_zitadel.USERS} test users, a project with an application, "
+                f"in ZITADEL, as the administrator in {zitadel.administrator(self._api, part).source}: "
+                f"{zitadel.USERS} test users, a project with an application, "
                 f"and a machine user whose token can log in as anyone, "
-                f"until `chaosblink disallow` or for {_zitadel.TOKEN_DAYS} days"
+                f"until `chaosblink disallow` or for {zitadel.TOKEN_DAYS} days"
             )
-            lines.append(f"the Secret {part.namespace}/{_zitadel.ACCOUNT}")
+            lines.append(f"the Secret {part.namespace}/{zitadel.ACCOUNT}")
         return lines
 
     def platform(self) -> Json:
@@ -128,8 +133,8 @@ class SetUp:
                 content[RULES_OFF] = _UNSEALED_BY_US | content.get(RULES_OFF, {})
         if self._is_ours(content, IDENTITY):
             part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
-            content[IDENTITY] |= _zitadel.set_up(self._api, part, _zitadel.administrator(self._api, part), knows_issuer)
-            self._progress(f"ZITADEL has {_zitadel.USERS} test users, and one has logged in")
+            content[IDENTITY] |= zitadel.set_up(self._api, part, zitadel.administrator(self._api, part), knows_issuer)
+            self._progress(f"ZITADEL has {zitadel.USERS} test users, and one has logged in")
         return content
 
     def _is_ours(self, content: Json, kind: str) -> bool:
@@ -137,24 +142,22 @@ class SetUp:
         entry, own = content.get(kind, {}), f"chaosblink-{kind}"
         if entry.get("secret") != own or (kind == IDENTITY and not self._is_zitadel):
             return False
-        return not _secrets.is_the_users(self._api, entry["namespace"], own)
+        return not stored_secrets.is_the_users(self._api, entry["namespace"], own)
 
     def _watched(self, sentinels: Part) -> Json:
         """Return the master's name, if the Sentinels' mounted configuration has exactly one."""
-        texts = [
-            text for each in described.members(self._api, sentinels)[:1] for text in _pods.mounted(self._api, each)
-        ]
+        texts = [text for each in described.members(self._api, sentinels)[:1] for text in pods.mounted(self._api, each)]
         names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
         return {"master": names.pop()} if len(names) == 1 else {}
 
-    def _find_vault(self) -> _vault.Vault | None:
+    def _find_vault(self) -> own_chart_vault.Vault | None:
         """Return the Vault, even if the corrections leave it out of the test: other servers may need it."""
         content = self._guessed({VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {})[0]
         return self._use_vault(content) if content.get(VAULT, {}).get("selector") else None
 
-    def _use_vault(self, content: Json) -> _vault.Vault:
+    def _use_vault(self, content: Json) -> own_chart_vault.Vault:
         part = _part(content, VAULT)
-        self._vault = self._vault or _vault.Vault(self._api, part, self._progress, self._own_cluster)
+        self._vault = self._vault or own_chart_vault.Vault(self._api, part, self._progress, self._own_cluster)
         self._vault.part = part
         return self._vault
 
@@ -191,7 +194,7 @@ class SetUp:
             guesses[kind].pop("keys", None)  # they are those of another Secret
         content = _merged(guesses, corrections)
         for kind in (each for each in corrected if each in content):
-            usual = {"secret": _vault.ACCOUNT} if kind == VAULT else {}
+            usual = {"secret": own_chart_vault.ACCOUNT} if kind == VAULT else {}
             content[kind] = {"namespace": self._namespace} | usual | content[kind]
         return content, left_out
 

@@ -6,11 +6,11 @@ from collections.abc import Callable
 
 import httpx
 
-from blinkchamber.own_chart import _secrets, _vault, _zitadel
+from blinkchamber.own_chart import stored_secrets, vault, zitadel
 from chaosblink.instances import PlatformError, one_line, refuse
 from chaosblink.platforms.kubernetes.api import Api, Away
 
-_KEYS = {_zitadel.ACCOUNT: _zitadel.TOKEN_KEYS, _vault.ACCOUNT: _vault.TOKEN_KEYS}
+_KEYS = {zitadel.ACCOUNT: zitadel.TOKEN_KEYS, vault.ACCOUNT: vault.TOKEN_KEYS}
 """For each Secret, its keys that go with the token. The first has the token itself."""
 
 
@@ -19,10 +19,10 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
     problems = []
     for name, keys in _KEYS.items():
         for namespace in _namespaces(api, name, progress):
-            held, token = _secrets.read(api, namespace, name), f"the token in the Secret {namespace}/{name}"
+            held, token = stored_secrets.read(api, namespace, name), f"the token in the Secret {namespace}/{name}"
             if keys[0] not in held:
                 continue
-            if _secrets.SERVERS not in held:
+            if stored_secrets.SERVERS not in held:
                 progress(f"warning: {token} cannot be revoked from here; revoke it yourself, or let it expire")
                 continue
             try:
@@ -31,7 +31,7 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
                 step = "repeat this command, or delete that Secret if its servers are gone"
                 problems.append(f"{token} was not revoked: {one_line(error)}; {step}")
             else:
-                _secrets.remove(api, namespace, name, (*keys, _secrets.SERVERS))
+                stored_secrets.remove(api, namespace, name, (*keys, stored_secrets.SERVERS))
                 progress(f"revoked {token}; `chaosblink set-up` creates a new one")
     refuse(problems)
 
@@ -39,7 +39,7 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
 def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[str]:
     """Only warn if the user may not list Secrets, because `disallow` needs that right for nothing else."""
     try:
-        return _secrets.namespaces_with(api, name)
+        return stored_secrets.namespaces_with(api, name)
     except Away:
         raise
     except PlatformError as error:
@@ -48,8 +48,8 @@ def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[st
 
 
 def _revoke(api: Api, name: str, held: dict[str, str], progress: Callable[[str], None]) -> None:
-    part = _secrets.issuer_of(held)
-    if name == _zitadel.ACCOUNT:
-        _zitadel.revoke(api, part, held)
+    part = stored_secrets.issuer_of(held)
+    if name == zitadel.ACCOUNT:
+        zitadel.revoke(api, part, held)
     else:
-        _vault.Vault(api, part, progress, own_cluster=False).revoke(held["token"])
+        vault.Vault(api, part, progress, own_cluster=False).revoke(held["token"])

@@ -10,14 +10,14 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
+from chaosblink.conformance.charts.objects import each, text
 from chaosblink.instances import PlatformError
-from chaosblink.platforms._charts.objects import each, text
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.redaction import SHORTEST
-from chaosblink.state import write_private
+from chaosblink.system.redaction import SHORTEST
+from chaosblink.system.state import write_private
 
 Progress = Callable[[str], None]
 SYSTEM = ("kube-system", "local-path-storage", names.NAMESPACE)

@@ -15,9 +15,9 @@ from blinkchamber.components.identity import runs_program
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
-from chaosblink.companions.companion import Companion
 from chaosblink.history import EDGE_REDIS, METRICS, write_lines
 from chaosblink.instances import Services
+from chaosblink.system.child_process import Companion
 from chaosblink.waiting import until
 
 MOVER = "blinkchamber.cluster.move_to_worker"
@@ -96,10 +96,10 @@ class PlatformExtras(Extras):
 
     @contextmanager
     def watching(self, component: str, folder: Path) -> Iterator[None]:
-        from blinkchamber.runs import _forms_watch, cache_watch
+        from blinkchamber.runs import cache_watch, forms_watch
 
         has_forms = runs_program(self.target.settings)
-        forms = _forms_watch.watched(routes.login_route(self.target), folder) if has_forms else nullcontext()
+        forms = forms_watch.watched(routes.login_route(self.target), folder) if has_forms else nullcontext()
         with forms, cache_watch.watched(self.target, component, folder):
             yield
 

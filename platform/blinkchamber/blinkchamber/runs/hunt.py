@@ -14,16 +14,17 @@ import click
 
 from blinkchamber.cluster import cluster_life
 from blinkchamber.runs.platform_life import at_hand
+from chaosblink.experiments import experiment, resolver
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
 from chaosblink.history import ELAPSED
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
 from chaosblink.judgement.checkers.durability import LEADERS
-from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report.publish import publish
-from chaosblink.runs import experiment, resolver, run_folder
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import Options
+from chaosblink.publish.outputs import publish
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.runs import run_folder
 from chaosblink.runs.run import BROKEN, opened
 
 Progress = Callable[[str], None]

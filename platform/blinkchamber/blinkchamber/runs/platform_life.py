@@ -23,11 +23,11 @@ from blinkchamber.local.network import host as host_address
 from blinkchamber.local.preflight import check_system
 from blinkchamber.local.target import LocalTarget, refuse_while_held, state_of
 from chaosblink import components
-from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import run_folder
-from chaosblink.terminal import is_verbose
+from chaosblink.system.interrupts import undisturbed
+from chaosblink.system.terminal import is_verbose
 from chaosblink.waiting import Timeout, until
 
 REDUNDANT_WITHIN = 60.0

@@ -9,19 +9,20 @@ from functools import partial
 from pathlib import Path
 
 from blinkchamber.cluster import cluster_life
-from blinkchamber.runs import _suite_results
+from blinkchamber.runs import suite_results
 from blinkchamber.runs.platform_life import at_hand
-from chaosblink.environment import SUMMARY_FOLLOWS
+from chaosblink.experiments import resolver
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
+from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import decide
-from chaosblink.report.publish import print_table, publish
-from chaosblink.runs import resolver, run_folder
-from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.options import Options
+from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.outputs import print_table, publish
+from chaosblink.runs import run_folder
 from chaosblink.runs.run import Progress, brought_back, check_options, on
-from chaosblink.terminal import is_verbose
+from chaosblink.system.environment import SUMMARY_FOLLOWS
+from chaosblink.system.terminal import is_verbose
 
 
 def run(
@@ -49,7 +50,7 @@ def run(
     if cluster := cluster_life.of(name):
         if options.storm and (why := resolver.in_place("kubernetes", chosen).get(chosen[0].name)):
             raise PlatformError(f"{why}: use --target local")
-        results = _suite_results.latest(name, include)
+        results = suite_results.latest(name, include)
         for command in (command for command, folder in results.items() if not folder):
             progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
         os.environ[SUMMARY_FOLLOWS] = "1" if results else ""
@@ -77,7 +78,7 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
     """Write the report of a cluster's run again with these results, print it, and return its exit code."""
     first, *repeats = sorted(folders)
     progress(f"adding {' and '.join(results)} to the report")
-    _suite_results.move_into(first, results)
+    suite_results.move_into(first, results)
     publish(first, earlier)
     brought_back(0, repeats, replace(earlier, baseline=None))
     print_table(first)

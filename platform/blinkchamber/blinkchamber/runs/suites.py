@@ -12,12 +12,12 @@ import msgspec
 import pytest
 
 from blinkchamber.locations import SUITES
-from chaosblink.environment import DESCRIPTION
 from chaosblink.judgement import own_tests
-from chaosblink.locations import ROOT
 from chaosblink.platforms import TARGET
 from chaosblink.pytest_plugin import UNDER_WAY
 from chaosblink.runs.for_pytest import PYTEST
+from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.locations import ROOT
 
 _FAILOVER = {
     "suites/identity/test_failover.py": "identity-node-kill",

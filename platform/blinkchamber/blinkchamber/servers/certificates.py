@@ -27,8 +27,8 @@ from cryptography.x509.oid import NameOID
 from requests.adapters import HTTPAdapter
 
 from blinkchamber.servers.exporter import exporter
-from chaosblink.environment import forget_network
 from chaosblink.instances import PlatformError
+from chaosblink.system.environment import forget_network
 
 NO_CHECK_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.locations import RUNS
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.system.locations import RUNS
 from tests.support.running.commands import CHAOSBLINK
 
 LEADERS = ("vault-leader-kill", "postgresql-primary-kill", "redis-master-kill")

@@ -1,0 +1,244 @@
+"""`chaosblink conformance`: applies the rules to each cluster that the user names, without a fault or a write."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import shlex
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from chaosblink.cli.options import name_option, verbose_option
+from chaosblink.instances import PlatformError, refuse
+from chaosblink.platforms import NAME_A_FILE, Target
+from chaosblink.recording.rule_results import FAIL
+from chaosblink.system.environment import CALLERS, _keep
+from chaosblink.system.locations import RUNS
+from chaosblink.system.state import unwritable
+
+if TYPE_CHECKING:
+    from chaosblink.platforms.file.platform_file import Parts
+    from chaosblink.report.readiness import Readiness
+
+FROM = "Find the servers from one URL, or env:VARIABLE with one"
+
+
+class _Withdrawing(click.Command):
+    """A command that first removes the earlier answer from its --output, even if another option is wrong."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else [word])]
+        try:
+            return super().parse_args(ctx, args)
+        except click.UsageError:
+            _withdraw(dict(pairwise(words)).get("--output"))
+            raise
+
+    def invoke(self, ctx: click.Context) -> Any:
+        _withdraw(ctx.params["output"])
+        return super().invoke(ctx)
+
+
+def _withdraw(folder: Path | str | None) -> None:
+    if folder:
+        from chaosblink.report.clusters import withdraw
+
+        withdraw(Path(folder))
+
+
+def _once(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
+    """Return an option that is refused if it is repeated, because only its last value would be read."""
+
+    def only(_context: click.Context, _option: click.Parameter, values: tuple[str, ...]) -> str | None:
+        if len(values) > 1:
+            raise click.UsageError(f"{flag} is given {len(values)} times: run one command for each")
+        return next(iter(values), None)
+
+    return click.option(flag, multiple=True, callback=only, metavar=metavar, help=text)
+
+
+@click.command(cls=_Withdrawing)
+@name_option
+@click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM} (repeatable).")
+@click.option(
+    "--platform",
+    "platforms",
+    multiple=True,
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="YAML file that describes your servers (repeatable).",
+)
+@_once("--chart", "CHART", "Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
+@click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="A chart's values (repeatable).")
+@click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="A value of a chart (repeatable).")
+@click.option("--set-string", "texts", multiple=True, metavar="KEY=TEXT", help="Like --set, but always text.")
+@click.option("--release", metavar="NAME", help="For a chart: the release's name [default: release-name].")
+@click.option("--namespace", metavar="NAME", help="For a chart or manifests: the release's namespace.")
+@click.option("--chart-version", metavar="VERSION", help="For a chart in a repository [default: the newest].")
+@_once("--manifests", "PATH", "Read rendered manifests: a file, a folder, or - for standard input.")
+@click.option(
+    "--rules-off",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="For a chart or manifests: a YAML file with the key rules_off.",
+)
+@click.option(
+    "--output",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="FOLDER",
+    help="For your servers: the folder for the results [default: a new one in reports/conformance].",
+)
+@click.option(
+    "--strict", is_flag=True, expose_value=False, help="Pass only if every rule was checked. This is the default."
+)
+@verbose_option
+def conformance(
+    name: str,
+    platforms: tuple[Path, ...],
+    addresses: tuple[str, ...],
+    output: Path | None,
+    **of_chart: Any,
+) -> None:
+    """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
+
+    Each finding says what will happen, how to fix it, and which experiment proves it.
+    With --chart or --manifests, it needs no cluster, and also says whether the release will start.
+    Exit code 0 for READY or CLEAN, 1 if a rule is broken or a server does not answer, 2 if it cannot tell.
+    """
+    reads_files = any(of_chart.values())
+    if not platforms and not addresses and not reads_files:
+        raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS, or a chart with --chart")
+    if reads_files and (platforms or addresses):
+        raise PlatformError("ask about running servers and about a chart or manifests in separate commands")
+    from chaosblink.report.clusters import METRICS, Clusters
+
+    folder = output or _reports(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
+    if why := unwritable(folder.absolute()):
+        raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
+    if (folder / "run.json").exists():
+        raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
+    sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
+    read = [each for source in sources for each in _read(name, source)]
+    clusters = Clusters(read or [_read_files(**of_chart)])
+    if len(clusters.every) == 1 and clusters.worst.error:
+        if (folder / METRICS).exists():  # a job that has worked before must learn of it
+            clusters.write(folder)
+        raise PlatformError(clusters.worst.error)
+    click.echo(clusters.text())
+    click.echo(f"report: {clusters.write(folder)}")
+    sys.exit(clusters.exit_code)
+
+
+def _reports(reads_files: bool) -> Path:
+    """Return where reports go without --output. That is never inside a chart, because Helm would pack them."""
+    usual = RUNS.with_name("conformance")
+    if reads_files and any((folder / "Chart.yaml").exists() for folder in usual.resolve().parents):
+        return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "chaosblink", usual.name)
+    return usual
+
+
+def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> Readiness:
+    from chaosblink.conformance.charts import reading
+
+    if bool(chart) == bool(manifests):
+        raise PlatformError("name either a chart with --chart, or rendered manifests with --manifests")
+    off = reading.rules_off(rules_off) if rules_off else {}
+    if chart:
+        names = {key: given[key] for key in ("release", "namespace", "chart_version") if given[key]}
+        files = tuple(map(str, given["files"]))
+        return reading.read_chart(reading.Chart(chart, files, given["sets"], given["texts"], **names), off)
+    if any(value for key, value in given.items() if key != "namespace"):
+        raise PlatformError("manifests are already rendered; -f, --set, --release and --chart-version need --chart")
+    return reading.read_manifests(str(manifests), given["namespace"] or "", off)
+
+
+def _read(name: str, source: Path | str) -> Iterator[Readiness]:
+    """Yield the readiness of each cluster in a file or behind an address. One that cannot be read has an `error`."""
+    from chaosblink.discovery import from_address
+    from chaosblink.report.readiness import Readiness
+
+    shown = str(source) if isinstance(source, Path) else from_address.shown(source)
+    option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
+    unread = Readiness([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
+    try:
+        if isinstance(source, Path):
+            yield _judged(name, source, _with_rules(source), {}, unread)
+            return
+        for found in from_address.clusters(source):
+            named = replace(unread, cluster=found.name or shown)
+            try:
+                judged = _judged(name, None, from_address.parts_of(found), found.variables, named)
+                lone = found.lone_server
+                yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
+            except PlatformError as error:
+                yield replace(named, error=str(error))
+            unread = replace(unread, began=_now())
+    except PlatformError as error:
+        yield replace(unread, error=str(error))
+
+
+def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], unread: Readiness) -> Readiness:
+    from chaosblink.components import passwords
+    from chaosblink.conformance.live import NO_ANSWER, apply_rules
+
+    with _own_environment(variables), _opened(name, file, parts) as (target, options), passwords.tried_once():
+        results, servers = apply_rules(target), [each.name for each in target.instances()]
+    if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
+        refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
+    seconds = (_now() - unread.began).total_seconds()
+    return replace(unread, results=results, servers=servers, options=options + unread.options, seconds=seconds)
+
+
+def _now() -> datetime.datetime:
+    return datetime.datetime.now().astimezone()
+
+
+@contextmanager
+def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
+    """Keep one cluster's passwords and TLS settings from the next."""
+    ours, callers = dict(os.environ), dict(CALLERS)
+    CALLERS.update(variables)
+    try:
+        yield
+    finally:
+        _keep(ours)
+        CALLERS.clear()
+        CALLERS.update(callers)
+
+
+def _with_rules(file: Path) -> Parts:
+    """Return only the entries that have rules, so that no other server or secret is touched."""
+    from chaosblink import components
+    from chaosblink.conformance.live import RULES_OFF, rules_of
+    from chaosblink.platforms.file import platform_file
+
+    parts = platform_file.read(file, only_read=True)
+    if not (kinds := [kind for kind in parts if rules_of(components.KNOWN[kind])]):
+        raise PlatformError(f"{file} describes no store, so no rule applies; add an entry")
+    return platform_file.Parts({key: entry for key, entry in parts.content.items() if key in (*kinds, RULES_OFF)})
+
+
+@contextmanager
+def _opened(name: str, file: Path | None, parts: Parts) -> Iterator[tuple[Target, str]]:
+    """Yield the target, and the option that selects its Kubernetes cluster."""
+    with tempfile.TemporaryDirectory(prefix="chaosblink-accounts-") as private:
+        if parts.in_cluster:
+            from chaosblink.platforms.kubernetes import read_only as pods  # its client is slow to import
+            from chaosblink.platforms.kubernetes.api import context_of
+
+            with pods.opened(name, parts, Path(private)) as target:
+                yield target, f"--context {shlex.quote(context_of(name))} "
+        else:
+            from chaosblink.platforms.hosts import read_only as hosts
+
+            with hosts.opened(file, parts, Path(private)) as target:
+                yield target, ""

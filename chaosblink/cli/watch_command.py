@@ -1,0 +1,60 @@
+"""`chaosblink watch`: a run whose one round measures the user's own command."""
+
+from __future__ import annotations
+
+import sys
+import tempfile
+from copy import copy
+from pathlib import Path
+from typing import Any
+
+import click
+
+from chaosblink.cli import run_commands
+from chaosblink.cli.options import set_until_closed
+from chaosblink.platforms import open_target
+from chaosblink.system.environment import MAILBOX
+
+_OF_RUN = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
+_OF_RUN |= {"--baseline", "--few-rounds", "--history", "--result", "--subject", "--deletes-data"}
+"""The options of `run` that make sense for a single round."""
+
+
+@click.command(
+    params=[copy(each) for each in run_commands.run.params if _OF_RUN & {*each.opts}],
+    context_settings={"allow_interspersed_args": False},
+)
+@click.argument("words", nargs=-1, metavar="-- COMMAND [ARGUMENT]...")
+def watch(words: tuple[str, ...], **choices: Any) -> None:
+    """Run your own maintenance under load, and report what each step cost.
+
+    \b
+      chaosblink watch --platform my.yaml -- ansible-playbook upgrade.yml
+
+    The command runs once, on this machine, with your terminal and environment. It is watched for up to an hour, and is
+    never repeated, undone or ended. If it fails, the run fails, and the data is still checked.
+    The exit codes are those of `run`.
+    """
+    from chaosblink.experiments import maintenance_definition
+    from chaosblink.maintenance import command
+
+    command.check(words)
+    if not choices["file"]:
+        open_target(choices["name"])  # it must be up, because a run would remove a platform that it has started
+    context = click.get_current_context()
+    folder = context.with_resource(tempfile.TemporaryDirectory(prefix="chaosblink-watch-"))
+    set_until_closed(context, MAILBOX, folder)
+    if sys.argv[-len(words) :] == [*words]:  # the run records its command line
+        sys.argv[-len(words) :] = command.shown(words)
+    group: Any = context.find_root().command
+    run = group.commands["run"]  # a plug-in may have extended it
+    defaults = run.make_context("run", [maintenance_definition.NAME], context.parent).params
+    if choices["baseline"]:
+        defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
+    beside, code = command.Command(words, Path(folder)), None
+    with beside.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
+        try:
+            context.invoke(run, **defaults | choices)
+        except SystemExit as ended:
+            code = ended.code
+    sys.exit(code or int(beside.failure != ""))

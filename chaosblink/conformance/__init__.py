@@ -1,0 +1,1 @@
+"""Applies the conformance rules to running servers (`live`) and to Helm charts (`charts`)."""

@@ -1,0 +1,165 @@
+"""Finds the addresses inside the cluster that containers are told to connect to."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from difflib import SequenceMatcher
+from pathlib import PurePosixPath
+
+from chaosblink.conformance.charts.objects import Object, each, flattened, number, plain, texts
+from chaosblink.conformance.charts.release import Container, Release, Workload, known_signs
+from chaosblink.system.text_files import FileError
+from chaosblink.system.yaml_files import _documents
+
+_HOST = re.compile(r"([a-z][a-z0-9-]{0,62}(?:\.[a-z0-9-]{1,63}){0,6})\.?(?::([0-9]{1,5}))?")
+_URL = re.compile(r"(?<![\w+])([a-z][a-z0-9+]{0,30})://([^\s\"']+)")
+_NAMES_A_HOST = re.compile(r"(?i)(host(name)?s?|addr(ess|esses|s)?|server|endpoints?|url|uri|nodes)$")
+_NAMES_ITSELF = re.compile("(?i)listen|bind|advertis|announc|allow|trusted|external_?domain|proxy|inject")
+_SETTING = re.compile(r"""(?<![\w.-])([\w.-]{1,80})["']?[ \t]*[=:][ \t]*["']?([^\s"';]+)""")
+_OPTION = re.compile(r"""(?:(\w[\w-]{0,30}) -h|(?<!\S)--([\w.-]{1,80})) ["']?([^\s"';]+)""")
+_NO_HOSTS = ("localhost", "true", "false", "yes", "no", "on", "off", "none", "null", "auto")
+
+
+@dataclass(frozen=True)
+class Address:
+    """A host that Kubernetes' DNS would have to know."""
+
+    key: str
+    """The variable or setting that holds it."""
+    service: str
+    namespace: str
+    pod: str
+    port: int
+    kind: str
+    """The kind of server that its port, scheme, key or name suggests."""
+    scheme: str
+    is_alone: bool
+    """Whether the setting names no other host."""
+
+    def __str__(self) -> str:
+        return ".".join(filter(None, (self.pod, self.service, self.namespace)))
+
+    def found_in(self, release: Release) -> Object | None:
+        return release.find("Service", self.namespace, self.service)
+
+    def servers(self, release: Release) -> list[Container]:
+        """Return the servers that answer there."""
+        service = self.found_in(release)
+        boxes = [box for pods in (release.behind(service) if service else ()) for box in pods.containers if box.kind]
+        ports = each(service.spec, "ports") if service else []
+        targets = [plain(one.get("targetPort", self.port)) for one in ports if number(one, "port") == self.port]
+        if targets:
+            return [box for box in boxes if {str(box.port), box.ports.get(box.port)} & set(targets)]
+        return [box for box in boxes if box.port == self.port or (not self.port and self.kind in ("", box.kind))]
+
+
+def spreads_over(release: Release, service: Object, kind: str) -> int:
+    """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
+    selector = texts(service.spec, "selector").items()
+    whole = [pods for pods in release.behind(service) if selector <= pods.labels.items()]
+    return sum(pods.replicas for pods in whole if any(box.kind == kind for box in pods.containers))
+
+
+def nearest_service(release: Release, address: Address) -> Object | None:
+    """Return the Service that a missing one was probably meant to be."""
+    services = release.every("Service")
+    if same := [one for one in services if one.name == address.service or one.name.endswith(f"-{address.service}")]:
+        return same[0]
+    ours = {box.workload for box in release.of_kind(address.kind)}
+    leading = [one for one in services if ours & set(release.behind(one)) and one.spec.get("clusterIP") != "None"]
+    return max(leading, key=lambda one: SequenceMatcher(None, one.name, address.service).ratio(), default=None)
+
+
+def of_workload(pods: Workload, words: Mapping[str, str]) -> list[Address]:
+    """Return the addresses in the variables, arguments and configuration files of a workload's containers."""
+    found = [
+        one
+        for box in pods.all_containers
+        for one in in_settings(dict(_settings(box)), pods.release, pods.namespace, words)
+    ]
+    return list(dict.fromkeys(found))
+
+
+def in_settings(settings: dict[str, str], release: Release, home: str, words: Mapping[str, str]) -> Iterator[Address]:
+    """Yield the addresses in settings by key. `words` has a pattern for the schemes and keys of each kind of server."""
+    by_port = {port: kind for kind, its in known_signs().items() for port in its.ports}
+    for key, value in settings.items():
+        if _NAMES_ITSELF.search(key):
+            continue
+        for scheme, hosts in _host_lists(key, value):
+            beside = settings.get(re.sub("(?i)host(name)?$", _as_port, key), "")
+            for match in filter(None, map(_HOST.fullmatch, hosts)):
+                port = int(match[2] or (beside if re.fullmatch("[0-9]{1,5}", beside) else 0))
+                hints = scheme, key, "" if scheme or port else match[1]
+                said = [kind for hint in hints for kind, pattern in words.items() if re.search(pattern, hint)]
+                kind = by_port.get(port) or next(iter(said), "")
+                if (scheme or kind or _NAMES_A_HOST.search(key)) and (place := _place(match[1], release, home)):
+                    yield Address(key.partition("\0")[2] or key, *place, port, kind, scheme, len(hosts) == 1)
+
+
+def _as_port(host: re.Match[str]) -> str:
+    return "PORT" if host[0].isupper() else "Port" if host[0][0] == "H" else "port"
+
+
+def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
+    """Return the scheme and the hosts of each address. Nothing before an `@` counts, because it may be a password."""
+    if urls := _URL.findall(value):
+        return [(scheme, re.split("[/?#]", rest.rpartition("@")[2])[0].split(",")) for scheme, rest in urls]
+    if re.search(r"(?i)pass|secret|token|key$", key):
+        return []
+    if hosts := re.findall(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):
+        port = "".join(re.findall(r"(?i)(?:^|[\s;])port=([0-9]+)", value)[:1])
+        scheme = "libpq" if re.search(r"\b(dbname|sslmode)=", value) else ""
+        return [(scheme, [f"{one}:{port}" if port and ":" not in one else one for one in hosts[0].split(",")])]
+    hosts = [one for one in re.split(r"[,\s]+", value.strip()) if one]
+    return [("", hosts)] if _NAMES_A_HOST.search(key) or all(":" in one for one in hosts) else []
+
+
+def _place(host: str, release: Release, home: str) -> tuple[str, str, str] | None:
+    """Return the Service, the namespace and the pod that a host names; None if it is outside the cluster."""
+    labels = host.split(".")
+    if "svc" in labels[2:4]:
+        *pod, service, namespace = labels[: labels.index("svc", 2)]
+        return service, namespace, "".join(pod)
+    if len(labels) == 1:
+        return None if host in _NO_HOSTS else (host, home, "")
+    if len(labels) == 2 and release.find("Service", home, labels[1]) and re.search(r"-\d+$", labels[0]):
+        return labels[1], home, labels[0]
+    if len(labels) <= 3 and labels[-1] in release.namespaces:
+        return labels[-2], labels[-1], "".join(labels[:-2])
+    return None
+
+
+def _settings(box: Container) -> Iterator[tuple[str, str]]:
+    """Yield keys and values. A prefix that ends in a zero byte keeps equal keys apart."""
+    yield from ((name, value.text) for name, value in box.variables.items() if value.text)
+    command = " ".join(box.words)
+    for index, (tool, option, value) in enumerate(_OPTION.findall(command)):
+        yield f"{index}\0{option or f'{tool} --host'}", value
+    for index, url in enumerate(_URL.finditer(command)):
+        yield f"{index}\0its command", url[0]
+    yield from _in_lines("", command)
+    for path, value in box.files.items():
+        file = PurePosixPath(path)
+        if value.text and not value.text.startswith("#!") and file.suffix not in (".sh", ".py", ".pl", ".lua", ".sql"):
+            yield from _in_file(file.name, value.text)
+
+
+def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
+    if not re.search("yaml|yml|json", name):
+        yield from _in_lines(name, content)
+        return
+    with suppress(FileError):
+        for _, data in _documents(content, name):
+            for path, value in flattened(data):
+                parts = value if isinstance(value, list) else [value]
+                yield f"{name}\0{'.'.join(path)}", ",".join(plain(one) for one in parts if isinstance(one, str | int))
+
+
+def _in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:
+    for index, (key, value) in enumerate(_SETTING.findall(re.sub(r"(?m)^[ \t]*(#|//|;).*$", "", content))):
+        if not value.startswith("//") and (_NAMES_A_HOST.search(key) or "://" in value):
+            yield f"{name}{index}\0{key}", value

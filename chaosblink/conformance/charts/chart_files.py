@@ -1,0 +1,85 @@
+"""Reads a chart's own files, from a folder or an archive: its defaults and those of its sub-charts."""
+
+from __future__ import annotations
+
+import io
+import re
+import tarfile
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from chaosblink.conformance.charts.objects import at, each, merged, text
+from chaosblink.system.yaml_files import _documents
+
+_WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
+
+
+@dataclass(frozen=True, repr=False)
+class ChartFiles:
+    """A chart that Helm has already loaded, so its size and form are sound."""
+
+    files: dict[str, bytes]
+
+    @classmethod
+    def read(cls, path: Path) -> ChartFiles:
+        if not path.is_dir():
+            return cls(_unpacked(path.read_bytes()))
+        found = (
+            [file for file in path.iterdir() if file.is_file()] + _below(path / "templates") + _below(path / "charts")
+        )
+        names = {file.relative_to(path).as_posix(): file for file in found}
+        return cls({name: file.read_bytes() for name, file in names.items() if _WANTED.search(name)})
+
+    def text(self, name: str) -> str:
+        return self.files.get(name, b"").decode("utf-8-sig", "replace")
+
+    def data(self, name: str) -> dict[str, Any]:
+        return next((at(data) for _, data in _documents(self.text(name), name)), {})
+
+    @property
+    def templates(self) -> str:
+        return "\n".join(self.text(name) for name in self.files if re.match("templates/(?!NOTES.txt)", name))
+
+    @property
+    def wording(self) -> str:
+        """The text of its own and its sub-charts' templates and schemas, which holds no values."""
+        own = [self.text(name) for name in self.files if re.match(r"templates/|values\.schema|Chart", name)]
+        return "\n".join([*own, *(one.wording for one in self.children().values())])
+
+    @property
+    def dependencies(self) -> list[dict[str, Any]]:
+        return each(self.data("Chart.yaml"), "dependencies")
+
+    def children(self) -> dict[str, ChartFiles]:
+        """Return its sub-charts by the key of their values."""
+        folders: dict[str, dict[str, bytes]] = {}
+        for name, content in self.files.items():
+            if found := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
+                folders.setdefault(found[1], {}).update({found[2]: content} if found[2] else _unpacked(content))
+        charts = {text(one.data("Chart.yaml"), "name"): one for one in map(ChartFiles, folders.values())}
+        aliases = {text(one, "alias"): text(one, "name") for one in self.dependencies if text(one, "alias")}
+        return charts | {alias: charts[name] for alias, name in aliases.items() if name in charts}
+
+    def inherited(self) -> dict[str, Any]:
+        """Return the defaults of its sub-charts, each under its key."""
+        return {key: merged(one.inherited(), one.data("values.yaml")) for key, one in self.children().items()}
+
+    def switches(self) -> set[tuple[str, ...]]:
+        """Return the paths of the values that Helm itself reads to turn sub-charts on and off."""
+        conditions = [path for one in self.dependencies for path in text(one, "condition").split(",")]
+        below = {(key, *path) for key, one in self.children().items() for path in one.switches()}
+        return {tuple(path.strip().split(".")) for path in conditions if path} | below
+
+
+def _below(folder: Path) -> list[Path]:
+    """Return the files below a folder. Like Helm, follow a sub-chart that is a link."""
+    tops = list(folder.iterdir()) if folder.is_dir() else []
+    return [file for top in tops for file in (top, *top.rglob("*")) if file.is_file()]
+
+
+def _unpacked(archive: bytes) -> dict[str, bytes]:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
+        members = {one.name.partition("/")[2]: one for one in packed if one.isfile()}
+        opened = {name: packed.extractfile(one) for name, one in members.items() if _WANTED.search(name)}
+        return {name: file.read() for name, file in opened.items() if file}

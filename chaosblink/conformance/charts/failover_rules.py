@@ -1,0 +1,232 @@
+"""Will it fail over? The rules that hold for any product: placement, budgets, policies and the clients' addresses."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.addresses import Address, spreads_over
+from chaosblink.conformance.charts.objects import Object, at, each, listed, matches, number, text, texts
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
+from chaosblink.report.chart_reading import FAIL_OVER
+
+_NODE = "kubernetes.io/hostname"
+_ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
+_OTHER_STORES = (
+    "mysql|mariadb(-galera)?|mongo(db)?|percona-.*|cockroach|cassandra|clickhouse(-server)?|mssql/server|dragonfly"
+    "|elasticsearch|opensearch|etcd|consul|zookeeper"
+)
+"""The images of databases that no rule judges."""
+_RUNS_NO_SERVERS = re.compile(
+    r"(.+\.)?("
+    r"cert-manager\.io|external-secrets\.io|secrets\.hashicorp\.com|bitnami\.com"  # certificates and secrets
+    r"|istio\.io|linkerd\.io|cilium\.io|projectcalico\.org|traefik\.io|containo\.us|konghq\.com"  # networks
+    r"|projectcontour\.io|envoyproxy\.io|nginx\.org|(route|security|image)\.openshift\.io|gke\.io|cloud\.google\.com|elbv2\.k8s\.aws"
+    r"|keda\.sh|kyverno\.io|gatekeeper\.sh|velero\.io"  # scaling, policies and backups
+    r"|integreatly\.org|victoriametrics\.com|opentelemetry\.io|monitoring\.googleapis\.com"  # monitoring
+    r")"
+)
+"""The API groups of operators that create no database. Any other operator may."""
+
+
+def _redundant(release: Subject) -> list[Workload]:
+    """Return the workloads with several servers. An operator places and protects its own."""
+    found = dict.fromkeys(box.workload for box in release.servers)
+    return [pods for pods in found if pods.replicas > 1 and not pods.operated and pods.object.kind != "DaemonSet"]
+
+
+@rule(
+    "chart-stores",
+    FAIL_OVER,
+    "BlinkChaos can read every database of the release",
+    effect="its failover is not judged",
+    fix="test it on a cluster, and turn this rule off",
+)
+def stores(release: Subject) -> Found:
+    for one in (one for one in release.foreign if not _RUNS_NO_SERVERS.fullmatch(one.group)):
+        yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
+    unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
+    stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
+    images = "|".join([_OTHER_STORES, *(each for product in release.products for each in product.images)])
+    for pods in (one for one in unknown if one.object.kind in ("StatefulSet", "Deployment")):
+        if any(_is_a_store(box, images) for box in pods.containers):
+            yield Unknown(f"{pods} runs a database that BlinkChaos does not know")
+    if names := [one.object.name for one in stateful]:
+        yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
+
+
+def _is_a_store(box: Container, images: str) -> bool:
+    """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
+    path = re.sub(r"@.*|:[^/]*$", "", text(box.spec, "image")).split("/")
+    is_its_image = any(re.fullmatch(images, "/".join(path[-parts:])) for parts in (1, 2))
+    return is_its_image and (box.workload.object.kind == "StatefulSet" or bool(box.ports) or not box.words)
+
+
+@rule(
+    "chart-placement",
+    FAIL_OVER,
+    "The servers of a store ask for different nodes",
+    effect="one lost node can take all of them",
+    fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
+)
+def placement(release: Subject) -> Found:
+    for pods in _redundant(release):
+        if not any(_has_peers(box.kind) for box in pods.containers if box.kind):
+            continue
+        yield HOLDS
+        if text(pods.spec, "nodeName") or _NODE in at(pods.spec, "nodeSelector"):
+            yield Wrong(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
+        elif not is_spread(pods):
+            why = f"nothing keeps the {pods.replicas} pods of {pods} apart"
+            yield Wrong(why, values=release.repair(pods, "chart-placement"), about=pods)
+
+
+def is_spread(pods: Workload) -> bool:
+    """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
+    apart = at(pods.spec, "affinity", "podAntiAffinity")
+    terms = [at(one, "podAffinityTerm") or one for key in apart for one in each(apart, key)]
+    return pods.object.kind == "DaemonSet" or any(
+        pods.may_match(at(one, "labelSelector")) and pods.namespace in (listed(one, "namespaces") or [pods.namespace])
+        for one in (*terms, *each(pods.spec, "topologySpreadConstraints"))
+        if one.get("labelSelector") is not None  # without one, it selects no pod
+    )
+
+
+def _has_peers(kind: str) -> bool:
+    """Return whether the servers of a kind have a leader, or elect one."""
+    electors = [components.KNOWN[one].elected_by for one in components.describable()]
+    return bool(components.KNOWN[kind].leading) or kind in electors
+
+
+@rule(
+    "chart-budgets",
+    FAIL_OVER,
+    "A disruption budget keeps enough servers running",
+    effect="draining the nodes can stop the service",
+    fix="add a PodDisruptionBudget with `maxUnavailable: 1`",
+)
+def budgets(release: Subject) -> Found:
+    voting = {kind for product in release.products for kind in product.need_a_majority}
+    for pods in _redundant(release):
+        yield HOLDS
+        values = release.repair(pods, "chart-budgets")
+        found = pods.selected_by("PodDisruptionBudget", "selector")
+        if not found:
+            yield Wrong(f"{pods} has no disruption budget", values=values, about=pods)
+            continue
+        selector = at(found[0].spec, "selector")
+        near = [one for one in release.workloads if one.namespace == pods.namespace and not one.is_job]
+        covered = sum(one.replicas for one in near if one.may_match(selector))
+        votes = any(box.kind in voting for box in pods.containers) and pods.replicas > 2
+        spare = (pods.replicas - 1) // 2 if votes else covered - 1
+        if (evicted := _may_evict(found[0], covered)) > spare:
+            why = f"the {found[0]} lets {evicted} of the {pods.replicas} pods of {pods} go at once"
+            yield Wrong(why, "allow only one unavailable pod", values, pods)
+
+
+def _may_evict(budget: Object, pods: int) -> int:
+    def count(key: str) -> int:
+        share = re.fullmatch("([0-9]{1,3})%", text(budget.spec, key))
+        return math.ceil(pods * int(share[1]) / 100) if share else number(budget.spec, key)
+
+    return count("maxUnavailable") if text(budget.spec, "maxUnavailable") else pods - count("minAvailable")
+
+
+@rule(
+    "chart-policies",
+    FAIL_OVER,
+    "The network policies let the servers reach each other, and the clients reach them",
+    effect="those connections time out, so the servers cannot replicate, vote or serve",
+    fix="add a rule for that port and those pods",
+)
+def policies(release: Subject) -> Found:
+    for source, target, port in _connections(release) if release.every("NetworkPolicy") else ():
+        yield HOLDS
+        for pods, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
+            applying = [one for one in pods.selected_by("NetworkPolicy", "podSelector") if _limits(one, side)]
+            if applying and not any(_admits(one, side, peer, target, port) for one in applying):
+                whom = "each other" if source is target.workload else target
+                why = f"the {applying[0]} keeps the pods of {source} from reaching {whom} on port {port}"
+                yield Wrong(why, about=target.workload)
+
+
+def _connections(release: Subject) -> Iterator[tuple[Workload, Container, int]]:
+    peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
+    for kind in dict.fromkeys(box.kind for box in release.servers):
+        elector = components.KNOWN[kind].elected_by
+        for servers in release.sets(kind) if _has_peers(kind) else ():
+            for target in servers:
+                sources = [box.workload for box in (*servers, *electors_of(release, servers, elector))]
+                for source in (one for one in sources if one is not target.workload or one.replicas > 1):
+                    yield from ((source, target, port) for port in peer_ports.get(kind, (target.port,)))
+    for source, addresses in release.addresses.items():
+        for address in (one for one in addresses if one.is_alone and one.kind):
+            yield from ((source, box, box.port) for box in address.servers(release) if box.workload is not source)
+
+
+def electors_of(release: Subject, servers: list[Container], kind: str) -> list[Container]:
+    """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
+    near = [box for box in release.of_kind(kind) if box.workload.namespace == servers[0].workload.namespace]
+    inside = [box for box in near if any(box.workload is one.workload for one in servers)]
+    apart = [box for box in near if all(one.kind in ("", kind) for one in box.workload.containers)]
+    return inside or [box for box in apart if box.workload.object.chart == servers[0].workload.object.chart]
+
+
+def _limits(policy: Object, side: str) -> bool:
+    return side in (listed(policy.spec, "policyTypes") or ["Ingress", "Egress" if each(policy.spec, "egress") else ""])
+
+
+def _admits(policy: Object, side: str, peer: Workload, target: Container, port: int) -> bool:
+    for one in each(policy.spec, side.lower()):
+        ports, peers = each(one, "ports"), each(one, "from" if side == "Ingress" else "to")
+        has_port = not ports or any(_is_port(entry, port, target.ports.get(port, "")) for entry in ports)
+        if has_port and (not peers or any(_is_peer(entry, policy, peer) for entry in peers)):
+            return True
+    return False
+
+
+def _is_port(entry: dict[str, Any], port: int, name: str) -> bool:
+    first = number(entry, "port")
+    is_within = first <= port <= number(entry, "endPort", default=first)
+    return text(entry, "protocol") in ("", "TCP") and (is_within or text(entry, "port") in ("", name))
+
+
+def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
+    """Return whether an entry may select a workload. Addresses and a namespace's own labels are not known."""
+    if entry.get("ipBlock"):
+        return True
+    is_there = peer.namespace == policy.namespace
+    if entry.get("namespaceSelector") is not None:
+        selector = at(entry, "namespaceSelector")
+        labels = texts(selector, "matchLabels") | {"kubernetes.io/metadata.name": peer.namespace}
+        terms = [term for term in each(selector, "matchExpressions") if text(term, "key") in labels]
+        is_there = matches(selector | {"matchExpressions": terms}, labels)
+    return is_there and peer.may_match(at(entry, "podSelector"))
+
+
+def misdirected(release: Subject, kind: str, fix: str) -> Iterator[tuple[Workload, Wrong | None]]:
+    """Yield each client of a kind of server, and a finding if its address does not follow the leader."""
+    for pods, addresses in release.addresses.items():
+        if any(box.kind == kind for box in pods.containers) or all(box.is_in_front for box in pods.containers):
+            continue
+        for address in (one for one in addresses if one.is_alone and not _ONLY_READS.search(one.key)):
+            if servers := [box for box in address.servers(release) if box.kind == kind]:
+                where = _not_the_leader(release, address, servers[0])
+                yield pods, Wrong(f"{pods} connects to {address} ({address.key}), {where}", fix) if where else HOLDS
+
+
+def _not_the_leader(release: Subject, address: Address, server: Container) -> str:
+    service = address.found_in(release)
+    if not service or server.workload.replicas < 2:
+        return ""
+    if address.pod or any(
+        key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in texts(service.spec, "selector")
+    ):
+        return "which is always the same pod"
+    count = spreads_over(release, service, server.kind)
+    return f"which leads to all {count} servers" if count > 1 else ""

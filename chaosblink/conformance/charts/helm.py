@@ -1,0 +1,265 @@
+"""Finds or fetches Helm, and renders a chart without a cluster and without writing into it."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from chaosblink.conformance.charts import helm_errors
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.objects import at, each, flattened, limited_text, merged, plain, text
+from chaosblink.instances import PlatformError, one_line
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.system.environment import for_tools
+from chaosblink.system.state import write_private
+from chaosblink.system.yaml_files import _documents
+
+PINNED, KUBERNETES = "4.2.0", "1.34.3"
+"""The Helm that is fetched if the user has none, and the version of Kubernetes for which charts are rendered."""
+DOWNLOADS = "https://get.helm.sh"
+WITHIN_S = 120
+"""Seconds for one call of Helm."""
+_BEFORE_THE_VALUES = re.compile(
+    "release name|invalid release name|file '|validation: chart|library charts|an error occurred while checking for",
+    re.IGNORECASE,
+)
+"""How the errors begin that cannot quote a value."""
+
+
+@dataclass(frozen=True)
+class Chart:
+    """A chart with what `helm install` would get."""
+
+    source: str
+    """A folder, an archive, a URL or `REPOSITORY/NAME`."""
+    files: tuple[str, ...] = ()
+    settings: tuple[str, ...] = ()
+    strings: tuple[str, ...] = ()
+    """The arguments of `--set` and of `--set-string`."""
+    release: str = "release-name"
+    namespace: str = "default"
+    chart_version: str = ""
+
+
+class RenderError(Exception):
+    """The templates fail with these values. The message is one line without secrets."""
+
+
+def program() -> str:
+    """Return the user's Helm 3 or 4, or else the pinned one, which is fetched once."""
+    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    kept = Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink" / "kind") / "bin" / "helm"
+    for found in filter(None, (shutil.which("helm"), shutil.which(kept))):
+        if re.match(r"v?[34]\.", _call([found, "version", "--short"]).stdout):
+            return str(found)
+    print(f"fetching Helm {PINNED} into {kept.parent}", file=sys.stderr)
+    try:
+        kept.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
+            (_from_conda_forge(Path(folder)) or _downloaded(Path(folder))).replace(kept)
+    except (OSError, tarfile.TarError, KeyError) as error:
+        why = f"Helm is not installed, and cannot be fetched: {one_line(error)}"
+        raise PlatformError(f"{why}; put Helm 3 or 4 on PATH (helm.sh/docs/intro/install)") from None
+    return str(kept)
+
+
+def _from_conda_forge(folder: Path) -> Path | None:
+    if not (micromamba := shutil.which("micromamba")):
+        return None
+    options = ["--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel=conda-forge"]
+    _call([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
+    return made if (made := folder / "conda" / "bin" / "helm").exists() else None
+
+
+def _downloaded(folder: Path) -> Path:
+    import requests
+
+    machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    url = f"{DOWNLOADS}/helm-v{PINNED}-{sys.platform}-{machine}.tar.gz"
+    archive, checksum = (requests.get(url + suffix, timeout=30) for suffix in ("", ".sha256sum"))
+    archive.raise_for_status()
+    if checksum.text.split()[:1] != [hashlib.sha256(archive.content).hexdigest()]:
+        raise OSError(f"{url} does not match its checksum")
+    with tarfile.open(fileobj=io.BytesIO(archive.content)) as packed:
+        member = packed.extractfile(f"{sys.platform}-{machine}/helm")
+        (folder / "helm").write_bytes(member.read() if member else b"")
+    (folder / "helm").chmod(0o755)
+    return folder / "helm"
+
+
+def _call(command: list[Any], given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
+    environment = {name: value for name, value in for_tools(**variables).items() if name != "HELM_DEBUG"}
+    try:
+        return subprocess.run(
+            command,
+            input=given,
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            env=environment,
+            timeout=WITHIN_S,
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        name = f"{Path(command[0]).name} {command[1]}"
+        raise PlatformError(f"`{name}` has not ended within {WITHIN_S} s; run it yourself to see why") from None
+
+
+class Renderer:
+    """Renders one chart as often as needed. `folder` is private, and holds every copy."""
+
+    def __init__(self, chart: Chart, folder: Path) -> None:
+        self.chart, self._folder = chart, folder
+        self.texts = {name: limited_text(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
+        """The text of each values file. A pipe can be read only once, so Helm gets copies."""
+        self.given: dict[str, Any] = {}
+        """The values of these files together."""
+        self._files = [f"--values={self._copy(index, name)}" for index, name in enumerate(chart.files)]
+        self._helm, self._options = program(), list[str]()
+        self.path = self._local_chart()
+        self.skipped_schema = False
+
+    def _copy(self, index: int, name: str) -> str:
+        for _, data in _documents(self.texts[name], name):
+            if not isinstance(data, dict | None):
+                raise PlatformError(f"{name} is no values file: it must be a mapping, as in `replicas: 3`")
+            self.given = merged(self.given, data or {})
+        write_private(copy := self._folder / f"values-{index}.yaml", self.texts[name].encode())
+        return str(copy)
+
+    def _run(self, *words: str | Path, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
+        return _call([self._helm, *words], given, **variables)
+
+    def _must(self, advice: str, *words: str | Path, **variables: str) -> None:
+        """Run a command that gets no values."""
+        if (done := self._run(*words, **variables)).returncode:
+            raise PlatformError(f"{without_secrets(helm_errors.reason(done.stderr))[:500]}; {advice}")
+
+    def _local_chart(self) -> Path:
+        if (path := Path(self.chart.source)).exists():
+            if path.is_dir() and not (path / "Chart.yaml").is_file():
+                raise PlatformError(f"{path} has no Chart.yaml; name a chart's folder, or use --manifests")
+            return path.absolute()
+        if self.chart.source.startswith((".", "/", "-")) or "/" not in self.chart.source:
+            raise PlatformError(f"there is no chart {path}; name a folder, an archive, a URL or REPOSITORY/NAME")
+        (pulled := self._folder / "pulled").mkdir()
+        options = f"--destination={pulled}", f"--version={self.chart.chart_version}"
+        self._must("check the chart's name and version", "pull", self.chart.source, *options)
+        return next(pulled.glob("*.tgz"))
+
+    def render(self) -> str:
+        """Return the manifests; RenderError if the templates fail, and PlatformError if the chart is out of reach."""
+        done = self._template(*self._settings())
+        if done.returncode and "missing in charts/" in done.stderr and self.path.is_dir():
+            self._build_dependencies()
+            done = self._template(*self._settings())
+        if done.returncode and re.search(r'(?s)schema.*(failing loading|Get) "https?://', done.stderr):
+            self.skipped_schema = True
+            self.skip_schema()
+            done = self._template(*self._settings())
+        if done.returncode:
+            raise self._failure(done.stderr)
+        return done.stdout
+
+    def archive(self) -> bytes:
+        """Return the chart as Helm packages it: without ignored files, and with its sub-charts unpacked."""
+        if self.path.is_file():
+            return self.path.read_bytes()
+        self._must("try `helm package`", "package", f"--destination={self._folder / 'packed'}", self.path)
+        return next((self._folder / "packed").glob("*.tgz")).read_bytes()
+
+    def skip_schema(self) -> None:
+        """Stop checking the values against the chart's schema, which Helm can since 3.16."""
+        if not self._options and "--skip-schema-validation" in self._run("template", "--help").stdout:
+            self._options.append("--skip-schema-validation")
+
+    def with_values(self, values: dict[str, Any]) -> str | None:
+        """Return the manifests with these values instead of `--set`, or None if they do not render."""
+        done = self._template("--values=-", given=json.dumps(values))
+        return None if done.returncode else done.stdout
+
+    def as_helm_reads(self) -> dict[str, Any]:
+        """Return the user's values with those of `--set`."""
+        return merged(self.given, self.printed_values()) if self._settings() else self.given
+
+    def printed_values(self) -> dict[str, Any]:
+        """Return the user's values from a chart that only prints them. Some versions of Helm leave out a null."""
+        (echo := self._folder / "echo" / "templates").mkdir(parents=True, exist_ok=True)
+        (echo.parent / "Chart.yaml").write_text("apiVersion: v2\nname: echo\nversion: 1.0.0\n")
+        (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
+        if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
+            raise PlatformError("Helm cannot print the values; check them with `helm template`")
+        return at(_documents(done.stdout, "the values")[0][1], "all")
+
+    def pinned(self) -> Chart:
+        """Return the rendered chart as local files that can be read again while `folder` exists."""
+        return replace(self.chart, source=str(self.path), files=tuple(one.partition("=")[2] for one in self._files))
+
+    def installation(self) -> list[str]:
+        """Return the arguments with which `helm install` gets the rendered chart."""
+        return [*self._options, *self._files, *self._settings(), self.chart.release, str(self.path)]
+
+    def with_definitions(self) -> str:
+        """Return the manifests with those in the folders `crds`. Helm 3's `show crds` does not separate its files."""
+        return self._template("--include-crds", *self._settings()).stdout
+
+    def _settings(self) -> list[str]:
+        return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
+
+    def _template(self, *more: str, given: str = "") -> subprocess.CompletedProcess[str]:
+        where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES}"
+        words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
+        return self._run("template", *words, given=given)
+
+    def _build_dependencies(self) -> None:
+        """Continue with a copy that has its dependencies. The user's list of repositories stays as it is."""
+        original, copy = self.path, self._folder.joinpath(*["copy", "of", "the", "users", "own", "chart"])
+        ignore = shutil.ignore_patterns(".git")
+        shutil.copytree(original, copy, ignore=ignore, ignore_dangling_symlinks=True)
+        theirs = Path(self._run("env", "HELM_REPOSITORY_CONFIG").stdout.strip())
+        write_private(ours := self._folder / "repositories.yaml", theirs.read_bytes() if theirs.is_file() else b"")
+        variables = {"HELM_REPOSITORY_CONFIG": str(ours), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
+        advice = "run `helm dependency build` where its repositories can be reached"
+        described = _documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
+        for index, url in enumerate(dict.fromkeys(text(one, "repository") for one in each(described, "dependencies"))):
+            relative = url.removeprefix("file://")
+            place = Path(os.path.normpath(copy / relative))
+            if url.startswith("http") and url.rstrip("/") not in ours.read_text():
+                self._must(advice, "repo", "add", f"chaosblink-{index}", url, **variables)
+            elif relative != url and place.is_relative_to(self._folder) and (original / relative).is_dir():
+                shutil.copytree(original / relative, place, ignore=ignore, dirs_exist_ok=True)
+        for folder, _, _ in os.walk(self._folder):
+            Path(folder).chmod(0o700)  # a read-only chart has a read-only copy
+        self._must(advice, "dependency", "build", copy, **variables)
+        self.path = copy
+
+    def _failure(self, errors: str) -> Exception:
+        """Return what to raise for a failed `helm template`. Its message repeats no value."""
+        line = helm_errors.reason(errors)
+        if "failed parsing --set" in line:
+            return PlatformError("Helm cannot read a --set; write it as in `--set key=value`")
+        if _BEFORE_THE_VALUES.match(line):
+            return PlatformError(f"Helm cannot read {self.chart.source}: {without_secrets(line)[:500]}")
+        if line.startswith("chart requires kubeVersion"):
+            return RenderError(line[:500])
+        given = list(flattened(self.given))
+        settings = re.findall("([^,=]+=)?([^,]*)", ",".join(self.chart.settings + self.chart.strings))
+        values = [plain(value) for _, value in given] + [value for _, value in settings]
+        if helm_errors.TEMPLATE.search(line) or "specifications of the schema" in line:
+            keys = [".".join(key) for key, _ in given] + [key for key, _ in settings]
+            return RenderError(helm_errors.cause(line, " ".join([ChartFiles.read(self.path).wording, *keys]), values))
+        copy = re.match(r"failed to parse .*?values-(\d+)\.yaml: (.*)", line)
+        name, line = (self.chart.files[int(copy[1])], copy[2]) if copy else (self.chart.source, line)
+        return PlatformError(f"Helm cannot read {name}: {helm_errors.cause(line, '', values)}; try `helm template`")

@@ -1,0 +1,68 @@
+"""Turns an error of Helm into one line that repeats no value.
+
+Helm and templates quote values whole, in parts or encoded, and any value may be a secret. So a word is shown only if
+it is known to come from somewhere else.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from chaosblink.system.redaction import LEFT_OUT
+
+TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
+_PLACE = re.compile(rf"({TEMPLATE.pattern}[:,]?|(?<=\bline )\d{{1,5}}:)$")
+_HELMS_WORDS = re.findall(
+    r"\S+",
+    """- {} {}; a additional allowed an anchor and are args array associated at be block bool boolean but calling can
+    cannot chart colon comparison context convert converting could defined did directory document does don end enum
+    error escape evaluate evaluating exceeds executing execution expected failed field file find float64 following
+    for found from function given go got in incompatible include indicator index int int64 integer interface into
+    invalid is iterate json key length line load map mapping match maximum maxlength meet minimum minlength missing
+    must nil no node not null number object of on one or over parse parsing pattern pointer properties property
+    quoted range read referenced required s scalar scanning schema sequence slice specifications start stream string
+    struct t template that the this to token tpl type types unexpected unknown unmarshal unmarshaling unsupported
+    validation value values want while with wrong yaml""",
+)
+
+
+def reason(errors: str) -> str:
+    """Return the error in what Helm has printed, as one line."""
+    last = re.split(r"(?m)^Error: ", errors, maxsplit=1)[-1]  # warnings come first
+    return " ".join(last.replace("Use --debug flag to render out invalid YAML", "").split()) or "Helm has failed"
+
+
+def cause(line: str, source: str, values: Iterable[str]) -> str:
+    """Reduce Helm's chain of calls to the template that fails and the last cause. `source` is the chart's own text."""
+    short = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)
+    places = TEMPLATE.findall(short)
+    if not places:
+        return _without_values(short, source, values)
+    (first, number), (last, _) = places[0], places[-1]
+    if "error calling tpl" in short and re.search(r'function "\w+" not defined', short):
+        keys = [key for key in re.findall(r"\.Values\.([\w.]+)", short) if key in source] or ["a value"]
+        advice = "escape its braces as {{`...`}}"
+        return f"{first}{number}: {keys[0]} goes through `tpl`, which lacks one of its functions; {advice}"
+    *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', short)
+    end = _without_values(end, source, values)
+    chart, lender = (place.partition("/templates/")[0] for place in (first, last))
+    if not (lender.startswith(chart) or chart.startswith(lender) or lender.count("/charts/") < 2):
+        return f"{first}{number}: it gets the helper in {last}, which overrides its own of the same name: {end}"
+    return f"{first}{number}: {end}"
+
+
+def _without_values(line: str, source: str, values: Iterable[str]) -> str:
+    """Keep Helm's own words, and those of the chart that are in no value. Leave out everything else."""
+    known = (set(_words(source)) - set(_words(" ".join(values)))) | set(_HELMS_WORDS)
+
+    def shown(found: re.Match[str]) -> str:
+        expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", found[0])
+        is_place = _PLACE.match(line, found.start(), found.end()) or (expression and expression[1] in source)
+        return found[0] if is_place or known.issuperset(_words(found[0]) or [found[0]]) else LEFT_OUT
+
+    return re.sub(rf"({re.escape(LEFT_OUT)} )+(?={re.escape(LEFT_OUT)})", "", re.sub(r"\S+", shown, line[:2000]))[:500]
+
+
+def _words(text: str) -> list[str]:
+    return re.findall(r"\w+", text.lower())

@@ -1,0 +1,143 @@
+"""Identifies a chart with its values, records that in a run, and compares it with what a signature names."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import re
+import tarfile
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from chaosblink.conformance.charts import objects
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
+from chaosblink.conformance.charts.objects import each, text
+from chaosblink.conformance.charts.release import Release
+from chaosblink.instances import PlatformError
+from chaosblink.recording.recorded_run import CHART, IMAGES, RUN, WORDS
+from chaosblink.system import text_files
+from chaosblink.system.digests import slow_digest
+
+_LEFT_OUT = re.compile(r"(charts/[^/]+/)*(Chart\.lock|(\.git|reports)/.*)")
+"""The files that are not in a chart's digest."""
+_DIGEST = re.compile("sha256:[0-9a-f]{64}")
+_SHOWN = len("scrypt:") + 12
+
+
+@dataclass(frozen=True)
+class ChartIdentity:
+    """A chart and its values, as they are installed."""
+
+    name: str
+    version: str
+    files: str
+    """The digest of the chart's files, including those of its sub-charts."""
+    values: str
+    """The digest of the user's values. Comments, the order of keys and their division into files do not count."""
+    release: str
+    namespace: str
+    images: tuple[str, ...]
+    """The images of its servers, as the manifests name them."""
+
+
+class RanImage(NamedTuple):
+    """An image as a pod names it, and its digest as the node reports it."""
+
+    name: str
+    digest: str
+
+
+def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIdentity:
+    """Render a chart and return its identity. A folder has the same one as its packaged archive.
+
+    The chart's name and version salt the digest of its files, which salts that of the values. So the shards of a run
+    agree. With the chart of a signature, the digests are made like the `signed` ones, and can be compared with them.
+    """
+    with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
+        renderer = Renderer(chart, Path(folder))
+        try:
+            release = Release(objects.parse(renderer.render(), "the chart's render"), chart.namespace)
+        except RenderError as error:
+            raise PlatformError(f"the chart does not render: {error}; check its values") from None
+        described = ChartFiles.read(renderer.path).data("Chart.yaml")
+        archive, values = renderer.archive(), _values_of(renderer)
+    servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
+    images = sorted({text(box.spec, "image") for box in servers if not box.workload.operated})
+    name, version = text(described, "name"), text(described, "version")
+    signed = signed or {}
+    files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))
+    of_values = _digest(values, signed.get("files", files), like=signed.get("values", ""))
+    return ChartIdentity(name, version, files, of_values, chart.release, chart.namespace, tuple(images))
+
+
+def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
+    """Return the images of the containers that have started."""
+    found = set()
+    for pod in pods:
+        for containers, statuses in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
+            ids = {text(one, "name"): text(one, "imageID") for one in each(pod, "status", statuses)}
+            for container in each(pod, "spec", containers):
+                if digest := _DIGEST.search(ids.get(text(container, "name"), "")):
+                    found.add(RanImage(text(container, "image"), digest[0]))
+    return sorted(found)
+
+
+def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]) -> None:
+    """Write the chart and its images into run.json. The report shows them once it is published again."""
+    facts = text_files.read_json(run_folder / RUN)
+    facts[CHART] = {key: value for key, value in vars(identity).items() if key != "images"}
+    facts[IMAGES] = {}
+    for image in sorted(set(images)):
+        facts[IMAGES].setdefault(image.name, []).append(image.digest)
+    servers = " ".join([text(facts, "versions", "identity"), *facts[IMAGES]])
+    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, servers)}
+    text_files.write_text(run_folder / RUN, json.dumps(facts, indent=1) + "\n")
+
+
+def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterable[str]) -> Iterator[str]:
+    """Yield a line for each way in which a signature's chart and images are not those at hand."""
+    signed, wanted = f"{chart.get('name')} {chart.get('version')}", f"{at_hand.name} {at_hand.version}"
+    if signed != wanted:
+        yield f"OTHER CHART: {wanted} is required, but the signature names {signed}"
+    elif chart.get("files") != at_hand.files:
+        yield f"OTHER CHART: the files of {wanted} or of a sub-chart differ from those that were tested"
+    if chart.get("values") != at_hand.values:
+        yield "OTHER VALUES: they differ from those that were tested; give every file with -f, in the same order"
+    if absent := sorted({*at_hand.images} - {*images}):
+        yield f"OTHER IMAGES: the chart has {', '.join(absent)}, which did not run"
+
+
+def _tested(identity: ChartIdentity, servers: str) -> str:
+    chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
+    return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
+
+
+def _files_of(archive: bytes) -> list[tuple[str, str]]:
+    """Return the names and checksums in a packaged chart. A sub-chart that is both a folder and packed counts twice."""
+    found = []
+    with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
+        for member in packed:
+            name = member.name.partition("/")[2]
+            if not _LEFT_OUT.fullmatch(name) and (file := packed.extractfile(member)):
+                found.append((name, hashlib.sha256(file.read()).hexdigest()))
+    return sorted(found)
+
+
+def _values_of(renderer: Renderer) -> list[Any]:
+    """Return the values as Helm reads them, which is not as Python does for `089` or `y`."""
+    empty = [pair for pair in objects.flattened(renderer.as_helm_reads()) if pair[1] in (None, {})]
+    others = [pair for pair in objects.flattened(renderer.printed_values()) if pair[1] not in (None, {})]
+    return sorted(empty + others, key=lambda pair: pair[0])
+
+
+def _digest(data: Any, salt: str, like: str) -> str:
+    """Return a slow digest, because files and values may hold passwords. Signatures of 0.7.0 have plain SHA-256."""
+    dumped = json.dumps(data, sort_keys=True, default=str)
+    if like.startswith("sha256:"):
+        return f"sha256:{hashlib.sha256(dumped.encode()).hexdigest()}"
+    return slow_digest(dumped, salt)

@@ -1,0 +1,174 @@
+"""Reads Kubernetes objects from rendered manifests. Their fields may have any type, so access goes through `at`."""
+
+from __future__ import annotations
+
+import re
+import sys
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from chaosblink.instances import PlatformError
+from chaosblink.system.text_files import read_text
+from chaosblink.system.yaml_files import _documents
+
+MOST_BYTES = 20 * 2**20
+MOST_OBJECTS = 5000
+STANDARD_INPUT = "standard input"
+_SUFFIXES = (".yaml", ".yml", ".json")
+
+
+def at(data: Any, *keys: str) -> dict[str, Any]:
+    """Return the mapping at a path, or an empty one."""
+    for key in keys:
+        data = data.get(key) if isinstance(data, dict) else None
+    return data if isinstance(data, dict) else {}
+
+
+def listed(data: Any, *keys: str) -> list[Any]:
+    """Return the list at a path, or an empty one."""
+    found = at(data, *keys[:-1]).get(keys[-1])
+    return found if isinstance(found, list) else []
+
+
+def each(data: Any, *keys: str) -> list[dict[str, Any]]:
+    """Return the mappings in the list at a path."""
+    return [one for one in listed(data, *keys) if isinstance(one, dict)]
+
+
+def text(data: Any, *keys: str) -> str:
+    """Return the single value at a path as text, or an empty one."""
+    found = at(data, *keys[:-1]).get(keys[-1])
+    return "" if found is None or isinstance(found, dict | list) else plain(found)
+
+
+def texts(data: Any, *keys: str) -> dict[str, str]:
+    """Return the mapping at a path with its values as text, as labels have them."""
+    return {str(key): plain(value) for key, value in at(data, *keys).items() if value is not None}
+
+
+def number(data: Any, *keys: str, default: int = 0) -> int:
+    """Return the whole number at a path."""
+    return int(found) if re.fullmatch("[0-9]{1,9}", found := text(data, *keys)) else default
+
+
+def plain(value: Any) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def flattened(data: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield the path and the value of everything that is not a mapping with keys."""
+    if isinstance(data, dict) and data:
+        for key, value in data.items():
+            yield from flattened(value, (*path, plain(key)))
+    elif path:
+        yield path, data
+
+
+def nested(path: tuple[str, ...], value: Any) -> Any:
+    """Return a value inside one mapping for each key of a path."""
+    return {path[0]: nested(path[1:], value)} if path else value
+
+
+def merged(lower: Mapping[str, Any], upper: Mapping[str, Any]) -> dict[str, Any]:
+    """Merge two sets of values as Helm does: mappings key by key, and anything else by replacement."""
+    found = dict(lower)
+    for key, value in upper.items():
+        found[key] = merged(at(found, key), value) if isinstance(value, dict) else value
+    return found
+
+
+def matches(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    """Return whether a selector with `matchLabels` and `matchExpressions` selects these labels."""
+    for term in each(selector, "matchExpressions"):
+        key, operator = text(term, "key"), text(term, "operator")
+        has = key in labels if "Exist" in operator else labels.get(key) in [*map(plain, listed(term, "values"))]
+        if has == (operator in ("NotIn", "DoesNotExist")):
+            return False
+    return texts(selector, "matchLabels").items() <= labels.items()
+
+
+@dataclass(eq=False, repr=False)
+class Object:
+    """One Kubernetes object."""
+
+    data: dict[str, Any]
+    source: str = ""
+    """The template that Helm made it from, such as `shop/charts/cache/templates/service.yaml`."""
+    default_namespace: str = "default"
+
+    def __post_init__(self) -> None:
+        self.kind, self.name = text(self.data, "kind"), text(self.data, "metadata", "name")
+        self.spec, self.annotations = at(self.data, "spec"), texts(self.data, "metadata", "annotations")
+        self.written_namespace = text(self.data, "metadata", "namespace")
+        self.group = text(self.data, "apiVersion").rpartition("/")[0]
+        self.hooks = set(re.findall(r"[\w-]+", self.annotations.get("helm.sh/hook", "")))
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.name}"
+
+    @property
+    def namespace(self) -> str:
+        return self.written_namespace or self.default_namespace
+
+    @property
+    def chart(self) -> str:
+        """The folder of its chart, such as `shop/charts/cache`."""
+        return self.source.partition("/templates/")[0]
+
+    @property
+    def release(self) -> str:
+        """The name of its outermost chart."""
+        return self.source.partition("/")[0]
+
+
+def parse(content: str, name: str) -> list[Object]:
+    """Return the objects in a text; PlatformError if it is no valid YAML or too large."""
+    _check_size(len(content), name)
+    marks = [(line, row[10:].strip()) for line, row in enumerate(content.split("\n")) if row.startswith("# Source: ")]
+    found: list[Object] = []
+    for node, data in _documents(content, name):
+        before = bisect_right(marks, node.start_mark.line, key=lambda mark: mark[0])
+        for one in each(data, "items") if text(data, "kind").endswith("List") else [data]:
+            if text(one, "kind") and text(one, "apiVersion"):
+                found.append(Object(one, marks[before - 1][1] if before else ""))
+    return found
+
+
+def read(source: str) -> list[Object]:
+    """Return the objects in a file, a folder with its subfolders, or with `-` the standard input."""
+    if source == "-":
+        found = parse(sys.stdin.buffer.read(MOST_BYTES + 1).decode("utf-8-sig", "replace"), STANDARD_INPUT)
+    elif (path := Path(source)).is_dir():
+        if (path / "Chart.yaml").exists():
+            raise PlatformError(f"{path} is a chart; name it with --chart")
+        files = [file for file in sorted(path.rglob("*")) if file.suffix in _SUFFIXES and file.is_file()]
+        _check_size(sum(file.stat().st_size for file in files), source)
+        found = [one for file in files for one in parse(read_text(file), str(file))]
+    else:
+        found = parse(limited_text(path), source)
+    if not found:
+        name = STANDARD_INPUT if source == "-" else source
+        raise PlatformError(f"{name} holds no Kubernetes object; check the command that renders the manifests")
+    return found
+
+
+def limited_text(path: Path) -> str:
+    """Return the text of a file or a pipe that is within the limit."""
+    if path.is_file():
+        _check_size(path.stat().st_size, str(path))
+        return read_text(path)
+    try:
+        with path.open("rb") as pipe:
+            content = pipe.read(MOST_BYTES + 1)
+    except OSError as error:
+        raise PlatformError(f"{path} cannot be read: {error.strerror}") from None
+    _check_size(len(content), str(path))
+    return content.decode("utf-8-sig", "replace")
+
+
+def _check_size(size: int, name: str) -> None:
+    if size > MOST_BYTES:
+        raise PlatformError(f"{name} is larger than {MOST_BYTES >> 20} MiB; read one release at a time")

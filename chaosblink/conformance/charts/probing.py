@@ -1,0 +1,119 @@
+"""Learns which values have an effect, by changing them, rendering again and comparing."""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from collections.abc import Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from itertools import takewhile
+from typing import Any
+
+from chaosblink.conformance.charts.helm import Renderer
+from chaosblink.conformance.charts.objects import merged, nested
+
+Key = tuple[str, ...]
+MOST_RENDERS = 400
+
+
+class Prober:
+    """Compares renders with the unchanged one, except in lines that differ each time, such as random passwords."""
+
+    def __init__(self, renderer: Renderer, given: dict[str, Any]) -> None:
+        self._renderer, self._given, self.renders = renderer, given, 0
+        self._clock = re.compile(
+            rf"\d{{4}}-\d\d-\d\d[ T]\d\d:[\d:.]+( \S+ \w+ m=\S+)?|\b(20\d{{12}}|{int(time.time()) // 10**5}\d{{5}})\b"
+        )
+        renderer.skip_schema()  # a changed value must not fail for its form
+        first, *others = [self._lines(one or "") for one in self._render_each([{}, {}, {}])]
+        self.is_repeatable = len(first) > 1 and all(len(one) == len(first) for one in others)
+        self._length, self._objects = len(first), first.count("---")
+        same = zip(first, *others, strict=False)
+        self._stable = {index: lines[0] for index, lines in enumerate(same) if len(set(lines)) == 1}
+
+    def _lines(self, manifests: str) -> list[str]:
+        return self._clock.sub("", manifests).split("\n")
+
+    def _render_each(self, changes: list[Mapping[Key, Any]]) -> list[str | None]:
+        def render(change: Mapping[Key, Any]) -> str | None:
+            values = self._given
+            for key, value in change.items():
+                values = merged(values, nested(key, value))
+            return self._renderer.with_values(values)
+
+        self.renders += len(changes)
+        with ThreadPoolExecutor(min(4, os.cpu_count() or 1)) as pool:
+            return list(pool.map(render, changes))
+
+    def _is_unchanged(self, manifests: str | None) -> bool:
+        lines = self._lines(manifests or "")
+        return len(lines) == self._length and all(lines[index] == line for index, line in self._stable.items())
+
+    def without_effect(self, changes: Mapping[Key, Any], groups: Iterable[list[Key]]) -> tuple[set[Key], set[Key]]:
+        """Return the keys whose change leaves the render as it is, and those for which the renders did not suffice.
+
+        A group is changed at once, and split only if the render differs. A text that shows up in it needs no split,
+        unless other objects show up too: then another change of the group may have turned on its template.
+        """
+        idle, waiting = set[Key](), [group for group in groups if group]
+        while waiting and (left := MOST_RENDERS - self.renders) > 0:
+            tried, waiting = waiting[:left], waiting[left:]
+            renders = self._render_each([{key: changes[key] for key in group} for group in tried])
+            for group, manifests in zip(tried, renders, strict=True):
+                if self._is_unchanged(manifests):
+                    idle.update(group)
+                elif len(group) > 1:
+                    is_alike = manifests and manifests.split("\n").count("---") == self._objects
+                    rest = [key for key in group if not (is_alike and _shows(changes[key], manifests or ""))]
+                    waiting += split(rest) if len(rest) == len(group) else [rest] if rest else []
+        return idle, {key for group in waiting for key in group}
+
+    def only_together(self, changes: Mapping[Key, Any]) -> set[Key]:
+        """Return the keys whose changes have an effect together, as when a template joins them with `or`.
+
+        Changes are piled up for as long as the render stays the same. That blames only the last of several, so the
+        blamed ones go first in the next round.
+        """
+        blamed: list[Key] = []
+        while True:
+            piled, before = dict[Key, Any](), len(blamed)
+            waiting = [[key] for key in reversed(blamed)] + [[key for key in changes if key not in blamed]]
+            while waiting:
+                group = waiting.pop(0)
+                tried = piled | {key: changes[key] for key in group}
+                if not group or (self.renders < MOST_RENDERS and self._is_unchanged(self._render_each([tried])[0])):
+                    piled = tried
+                elif len(group) > 1:
+                    waiting = split(group) + waiting
+                elif group[0] not in blamed:
+                    blamed += group
+            if len(blamed) == before:
+                return set(blamed)
+
+
+def split(keys: list[Key]) -> list[list[Key]]:
+    """Divide keys at the first level on which they differ."""
+    depth = sum(1 for _ in takewhile(lambda names: len(set(names)) == 1, zip(*keys, strict=False)))
+    found: dict[Key, list[Key]] = {}
+    for key in keys:
+        found.setdefault(key[: depth + 1], []).append(key)
+    return list(found.values())
+
+
+def changed(value: Any, serial: int) -> Any:
+    """Return another value of the same type. Its texts end in a mark that no other value has."""
+    if isinstance(value, bool):
+        return not value
+    if isinstance(value, int | float):
+        return value + 1
+    if isinstance(value, list):
+        return [changed(one, serial) for one in value]
+    if isinstance(value, dict):
+        return {str(key): changed(one, serial) for key, one in value.items()}
+    return f"{'' if value is None else value}zq{serial}qz"
+
+
+def _shows(value: Any, manifests: str) -> bool:
+    mark = re.search(r"zq\d+qz", str(value))
+    return bool(mark and mark[0] in manifests)

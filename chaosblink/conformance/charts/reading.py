@@ -1,0 +1,155 @@
+"""Reads a chart or manifests, and applies the rules."""
+
+from __future__ import annotations
+
+import datetime
+import re
+import shlex
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink import components
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts import failover_rules, objects, start_rules, values
+from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
+from chaosblink.conformance.charts.rules import HOLDS, ChartRule, Found, Subject, Wrong, kill_of, product_modules, rule
+from chaosblink.conformance.live import RULES_OFF, rules_of
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.recording.rule_results import FAIL
+from chaosblink.report.chart_reading import FAIL_OVER, START, VALUES, ChartReading, ChartResult
+from chaosblink.system import schemas
+from chaosblink.system.yaml_files import read_yaml
+
+
+@rule(
+    "chart-render",
+    START,
+    "The chart renders with these values",
+    effect="Helm installs nothing, and no other rule can be applied",
+    fix="correct that template or value, and ask again, because Helm stops at the first error",
+)
+def _renders(outcome: Renderer | RenderError) -> Found:
+    yield Wrong(str(outcome)) if isinstance(outcome, RenderError) else HOLDS
+    if isinstance(outcome, Renderer) and outcome.skipped_schema:
+        yield Unexamined("whether the values fit the chart's schema, which refers to a URL that does not answer")
+
+
+def every_rule() -> list[ChartRule]:
+    """Return the rules in the order of their questions."""
+    modules = start_rules, *product_modules(), failover_rules, values
+    found = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
+    return [_renders, *sorted(found.values(), key=lambda one: (START, FAIL_OVER, VALUES).index(one.question))]
+
+
+def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: bool = True) -> ChartReading:
+    """Render a chart and judge it. `off` maps rules to the reasons for turning them off.
+
+    A template that fails is a finding. PlatformError means that the input is bad, or the chart out of reach.
+    """
+    with opened(chart, off or {}, with_values) as (reading, _, _):
+        return reading
+
+
+@contextmanager
+def opened(
+    chart: Chart, off: Mapping[str, str], with_values: bool = False, beside: Sequence[objects.Object] = ()
+) -> Iterator[tuple[ChartReading, Renderer, Subject | None]]:
+    """Yield what `read_chart` returns, with the chart for an installation, and its objects if it renders.
+
+    `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
+    """
+    unread = _unread(without_secrets(chart.source), without_secrets(_options(chart)))
+    with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
+        renderer = Renderer(chart, Path(folder))
+        try:
+            found = objects.parse(renderer.render(), f"the render of {unread.source}")
+        except RenderError as error:
+            yield _with(unread, [_renders.apply(error, {})]), renderer, None
+            return
+        if not found:
+            raise PlatformError(f"{unread.source} renders no object; check its values")
+        release = _subject(found, chart.namespace)
+        results = _judged(release, off)
+        if beside:
+            together = _judged(_subject([*found, *beside], chart.namespace), off)
+            results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
+        if with_values:
+            results += _about_values(renderer, release, off)
+        yield _with(unread, [_renders.apply(renderer, {}), *results], release), renderer, release
+
+
+def _is_obstacle(result: ChartResult | None) -> bool:
+    return result is not None and (result.question, result.status) == (START, FAIL)
+
+
+def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
+    """Judge the manifests in a file, a folder, or with `-` the standard input."""
+    unread = _unread(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
+    release = _subject(objects.read(source), namespace)
+    return _with(unread, _judged(release, off or {}), release)
+
+
+def rules_off(file: Path) -> dict[str, str]:
+    """Return the reasons under a file's key `rules_off`. It may be a platform file, with rules for live servers."""
+    off = objects.texts(read_yaml(file), RULES_OFF)
+    if not off or not all(len(reason.split()) > 1 for reason in off.values()):
+        raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
+    known = [one.name for one in every_rule()]
+    known += [one.name for kind in components.describable() for one in rules_of(components.KNOWN[kind])]
+    for name in (one for one in off if one.partition("/")[0] not in known):
+        hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
+        raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
+    return off
+
+
+def _about_values(renderer: Renderer, release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
+    """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
+    if reason := off.get(values.unread.name):
+        off = {values.unread_addresses.name: reason, **off}
+    subject = None if reason else values.Values(renderer, release)
+    return [one.apply(subject, off) for one in (values.unread, values.unread_addresses)]
+
+
+def _subject(found: list[objects.Object], namespace: str) -> Subject:
+    if len(found) > objects.MOST_OBJECTS:
+        raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
+    release = Subject(found, namespace)
+    for box in release.servers:
+        if not re.fullmatch("[0-9]*", objects.text(box.workload.object.spec, "replicas")):
+            raise PlatformError(f"`replicas` of {box} is no whole number; fill in any placeholder first")
+    return release
+
+
+def _judged(release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
+    return [one.apply(release, off) for one in every_rule()[1:] if one.question != VALUES]
+
+
+def _options(chart: Chart) -> str:
+    """Return the options that name the chart in a command, without the values of `--set`, which may be secret."""
+    words = ["--chart", chart.source, *(word for file in chart.files for word in ("-f", file))]
+    if chart.settings or chart.strings:
+        words += ["--set", "AS-BEFORE"]
+    if chart.release != Chart.release:
+        words += ["--release", chart.release]
+    if chart.namespace not in ("", Chart.namespace):
+        words += ["--namespace", chart.namespace]
+    return shlex.join(words)
+
+
+def _unread(source: str, options: str) -> ChartReading:
+    return ChartReading([], [], options, datetime.datetime.now().astimezone(), 0, cluster=source, source=source)
+
+
+def _with(unread: ChartReading, results: list[ChartResult | None], release: Subject | None = None) -> ChartReading:
+    workloads = list(dict.fromkeys(box.workload for box in release.servers)) if release else []
+    return replace(
+        unread,
+        results=[one for one in results if one],
+        servers=[str(pods) for pods in workloads],
+        proof=" ".join(dict.fromkeys(filter(None, map(kill_of, workloads)))),
+        seconds=(datetime.datetime.now().astimezone() - unread.began).total_seconds(),
+    )

@@ -1,0 +1,349 @@
+"""What would be installed: the workloads, what their containers see, and the Services that lead to them."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cache, cached_property
+from pathlib import PurePosixPath
+from typing import Any, NamedTuple
+
+from chaosblink.components import signs
+from chaosblink.conformance.charts.objects import Object, at, each, listed, matches, nested, number, plain, text, texts
+
+_WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
+_SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$")
+"""Labels that a running server gets from its operator or from itself."""
+_FROM_CONTROLLER = {
+    "StatefulSet": "apps.kubernetes.io/pod-index|controller-revision-hash",
+    "DaemonSet": "controller-revision-hash|pod-template-generation",
+    "Deployment": "pod-template-hash",
+    "Job": "(batch.kubernetes.io/)?(job-name|controller-uid|job-completion-index)",
+}
+"""The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
+_DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
+SECRET, CONFIG_MAP = "Secret", "ConfigMap"
+known_signs = cache(signs.every)
+
+
+class Reference(NamedTuple):
+    """An object that a pod needs in its own namespace, and one of its keys."""
+
+    kind: str
+    name: str
+    key: str = ""
+
+
+class Value(NamedTuple):
+    """A variable or a file. If the manifests do not hold its `text`, that is None."""
+
+    text: str | None
+    origin: str
+    """Where it comes from, in words that are safe to print."""
+
+
+class Release:
+    """The objects of one or more releases, without their tests."""
+
+    def __init__(self, objects: list[Object], namespace: str = "") -> None:
+        self.objects = [one for one in objects if not one.hooks or any("test" not in hook for hook in one.hooks)]
+        self._place(namespace)
+        self._by_kind: dict[str, list[Object]] = defaultdict(list)
+        for one in self.objects:
+            self._by_kind[one.kind].append(one)
+        self._by_name = {(one.kind, one.namespace, one.name): one for one in self.objects}
+        self.workloads = [Workload(self, one) for one in self.objects if one.kind in _WORKLOADS]
+        self.namespaces = {one.namespace for one in self.objects} | {one.name for one in self.every("Namespace")}
+
+    def _place(self, namespace: str) -> None:
+        """Without a known namespace, assume the one that most objects of the same chart name."""
+        named: dict[str, Counter[str]] = defaultdict(Counter)
+        for one in (one for one in self.objects if one.written_namespace):
+            named[one.release][one.written_namespace] += 1
+        for one in self.objects:
+            usual = named[one.release].most_common(1)
+            one.default_namespace = namespace or (usual[0][0] if usual else "default")
+
+    def every(self, kind: str) -> list[Object]:
+        return self._by_kind.get(kind, [])
+
+    def find(self, kind: str, namespace: str, name: str) -> Object | None:
+        return self._by_name.get((kind, namespace, name))
+
+    def behind(self, service: Object) -> list[Workload]:
+        """Return the workloads among whose pods a Service chooses."""
+        selector = texts(service.spec, "selector")
+        near = [one for one in self.workloads if one.namespace == service.namespace] if selector else []
+        return [one for one in near if one.may_match({"matchLabels": selector}, with_role=True)]
+
+    @cached_property
+    def servers(self) -> list[Container]:
+        """The containers that run a server of a known kind."""
+        return [box for one in self.workloads if not one.is_job for box in one.containers if box.kind]
+
+    def of_kind(self, kind: str) -> list[Container]:
+        return [box for box in self.servers if box.kind == kind]
+
+    def sets(self, kind: str) -> list[list[Container]]:
+        """Return the servers of a kind that were installed together. Those with a manager in their pod stand alone."""
+        found: dict[object, list[Container]] = defaultdict(list)
+        for box in self.of_kind(kind):
+            pods = box.workload
+            is_whole = pods.operated or any(other.kind not in ("", kind) for other in pods.containers)
+            installation = pods.namespace, pods.object.chart, pods.labels.get(signs.INSTANCE)
+            found[pods if is_whole else installation].append(box)
+        return list(found.values())
+
+    @cached_property
+    def custom(self) -> list[Object]:
+        """The objects of operators, which may create further objects."""
+        return [one for one in self.objects if "." in one.group and not one.group.endswith((".k8s.io", ".coreos.com"))]
+
+    @cached_property
+    def foreign(self) -> list[Object]:
+        """The objects of the operators whose pods and Services are not known."""
+        known = {Object(pods.operated).group for pods in self.workloads}
+        return [one for one in self.custom if one.group not in known]
+
+
+def content_of(holder: Object) -> dict[str, str]:
+    """Return the keys of a ConfigMap or a Secret with their texts."""
+    if holder.kind != SECRET:
+        return dict.fromkeys(texts(holder.data, "binaryData"), "") | texts(holder.data, "data")
+    return {key: _decoded(value) for key, value in texts(holder.data, "data").items()} | texts(
+        holder.data, "stringData"
+    )
+
+
+def _decoded(encoded: str) -> str:
+    try:
+        return base64.b64decode(encoded).decode("latin-1")
+    except ValueError:
+        return encoded
+
+
+class Workload:
+    """The pods of one template."""
+
+    def __init__(self, release: Release, owner: Object) -> None:
+        self.release, self.object, self.name, self.namespace = release, owner, owner.name, owner.namespace
+        spec = at(owner.spec, "jobTemplate", "spec") or owner.spec
+        template = owner.data if owner.kind == "Pod" else at(spec, "template")
+        self.spec, self.labels = at(template, "spec"), texts(template, "metadata", "labels")
+        self.annotations = texts(template, "metadata", "annotations")
+        self.is_job = owner.kind.endswith("Job") or bool(owner.hooks and owner.kind == "Pod")
+        self.operated = at(owner.data, "operated")
+        """The operator's own object, if this workload only stands for the pods that the operator will make."""
+        self.volumes = {text(one, "name"): one for one in each(self.spec, "volumes")}
+        for claim in each(owner.spec, "volumeClaimTemplates"):
+            self.volumes[text(claim, "metadata", "name")] = {"persistentVolumeClaim": {}}
+        self.containers = [Container(self, one) for one in each(self.spec, "containers")]
+        self.init_containers = [Container(self, one) for one in each(self.spec, "initContainers")]
+        self.all_containers = [*self.init_containers, *self.containers]
+
+    def __str__(self) -> str:
+        return f"{text(self.operated, 'kind') or self.object.kind} {self.name}"
+
+    @cached_property
+    def replicas(self) -> int:
+        """The least number of its pods."""
+        for scaler in self.release.every("HorizontalPodAutoscaler"):
+            if scaler.namespace == self.namespace and text(scaler.spec, "scaleTargetRef", "name") == self.name:
+                return number(scaler.spec, "minReplicas", default=1)
+        return number(self.object.spec, "replicas", default=3 if self.object.kind == "DaemonSet" else 1)
+
+    def selected_by(self, kind: str, key: str) -> list[Object]:
+        """Return the objects of a kind whose selector under `key` selects its pods."""
+        near = [one for one in self.release.every(kind) if one.namespace == self.namespace]
+        return [one for one in near if self.may_match(at(one.spec, key))]
+
+    def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
+        """Return whether a selector can select one of its pods, once they have their numbers and roles.
+
+        Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
+        """
+        wanted = list(texts(selector, "matchLabels").items())
+        for term in (term for term in each(selector, "matchExpressions") if "Not" not in text(term, "operator")):
+            wanted += [(text(term, "key"), plain(one)) for one in listed(term, "values") or [f"{self.name}-0"]]
+        may_lead = any(key in self.labels for key, _ in wanted) or any(box.kind for box in self.containers)
+        roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
+        added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
+        return matches(selector, (roles if may_lead else {}) | added | self.labels)
+
+    def _gets_from_controller(self, key: str, value: str) -> bool:
+        if key == "statefulset.kubernetes.io/pod-name":
+            return self.object.kind == "StatefulSet" and value.rpartition("-")[0] == self.name
+        return bool(re.fullmatch(_FROM_CONTROLLER.get(self.object.kind.removeprefix("Cron"), ""), key))
+
+    def comes_from(self, template: str) -> bool:
+        """Return whether a template with this path made it. Unlike a chart's name, an alias does not change that."""
+        return self.object.source.endswith(f"/templates/{template}")
+
+    def values(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Return values of its own chart as the outermost chart takes them."""
+        return dict(nested(tuple(self.object.chart.split("/")[2::2]), values))
+
+    def references(self) -> Iterator[Reference]:
+        """Yield the objects without which its pods do not start."""
+        if (account := text(self.spec, "serviceAccountName")) not in ("", "default"):
+            yield Reference("ServiceAccount", account)
+        mounted = {text(mount, "name") for box in self.all_containers for mount in each(box.spec, "volumeMounts")}
+        for name, volume in self.volumes.items():
+            if claim := text(volume, "persistentVolumeClaim", "claimName"):
+                yield Reference("PersistentVolumeClaim", claim)
+            for kind, source in _sources(volume) if name in mounted else ():
+                yield from _needed(kind, source, [text(item, "key") for item in each(source, "items")])
+        for box in self.all_containers:
+            for variable in each(box.spec, "env"):
+                for kind, source in _refs(at(variable, "valueFrom"), "KeyRef"):
+                    yield from _needed(kind, source, [text(source, "key")])
+            for kind, source in (found for one in each(box.spec, "envFrom") for found in _refs(one, "Ref")):
+                yield from _needed(kind, source, [])
+
+
+def _refs(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
+    both = (SECRET, at(data, f"secret{suffix}")), (CONFIG_MAP, at(data, f"configMap{suffix}"))
+    return [(kind, source) for kind, source in both if source]
+
+
+def _sources(volume: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
+    return [found for one in (volume, *each(volume, "projected", "sources")) for found in _refs(one, "")]
+
+
+def _name(source: dict[str, Any]) -> str:
+    return text(source, "secretName") or text(source, "name")
+
+
+def _needed(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
+    return [] if source.get("optional") else [Reference(kind, _name(source), key) for key in keys or [""]]
+
+
+@dataclass(eq=False, repr=False)
+class Container:
+    """A container with its variables and files, as far as the manifests hold them."""
+
+    workload: Workload
+    spec: dict[str, Any]
+
+    def __post_init__(self) -> None:
+        self.name, self.image = text(self.spec, "name"), signs.image_name(text(self.spec, "image"))
+        self.words = [plain(word) for key in ("command", "args") for word in listed(self.spec, key)]
+        self.ports = {number(port, "containerPort"): text(port, "name") for port in each(self.spec, "ports")}
+        self.mounts = {text(mount, "mountPath").rstrip("/"): mount for mount in each(self.spec, "volumeMounts")}
+        self.is_in_front = bool(signs.IN_FRONT.search(f"{self.name} {self.image}"))
+
+    def __str__(self) -> str:
+        return str(self.workload)
+
+    @cached_property
+    def kind(self) -> str:
+        """The kind of its server, by the signs that `describe` uses. A port or an image alone is not enough."""
+        command = " ".join(self.words)
+        if self.is_in_front or "agent" in self.name or not (named := signs.kind_of(self.image, command, ())):
+            return ""
+        known = known_signs()
+        for kind, its in known.items():
+            if set(its.ports) & self.ports.keys() or set(its.port_names) & set(self.ports.values()):
+                return named if set(known[named].ports) & self.ports.keys() else kind
+        starts_it = known[named].commands and re.search(known[named].commands, command)
+        is_its_image = bool(signs.kind_of(self.image, "", ()))
+        has_only_options = not self.spec.get("command") and re.match(r"-|server\b|$", command)
+        return named if is_its_image and (starts_it or has_only_options or not known[named].ports) else ""
+
+    @property
+    def port(self) -> int:
+        """The port of its server; 0 if it is not known."""
+        its = known_signs()[self.kind]
+        usual = [port for port, name in self.ports.items() if port in its.ports or name in its.port_names]
+        return next(iter([*usual, *self.ports, *its.ports]), 0)
+
+    def _content(self, kind: str, source: dict[str, Any]) -> dict[str, str] | None:
+        holder = self.workload.release.find(kind, self.workload.namespace, _name(source))
+        return content_of(holder) if holder else None
+
+    def _value(self, kind: str, source: dict[str, Any], key: str) -> Value:
+        return Value((self._content(kind, source) or {}).get(key), f"the key {key} of the {kind} {_name(source)}")
+
+    @cached_property
+    def variables(self) -> dict[str, Value]:
+        found: dict[str, Value] = {}
+        for one in each(self.spec, "envFrom"):
+            for kind, source in _refs(one, "Ref"):
+                keys = self._content(kind, source) or {}
+                found |= {text(one, "prefix") + key: self._value(kind, source, key) for key in keys}
+        for one in each(self.spec, "env"):
+            name, is_namespace = (
+                text(one, "name"),
+                text(one, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"),
+            )
+            written = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, found), text(one, "value"))
+            known = self.workload.namespace if is_namespace else None if one.get("valueFrom") else written
+            found[name] = Value(known, f"the variable {name}")
+            for kind, source in _refs(at(one, "valueFrom"), "KeyRef"):
+                found[name] = self._value(kind, source, text(source, "key"))
+        return found
+
+    def variable(self, pattern: str) -> str:
+        """Return the text of the first variable whose name matches, or an empty one."""
+        return next((value.text or "" for name, value in self.variables.items() if re.fullmatch(pattern, name)), "")
+
+    @cached_property
+    def files(self) -> dict[str, Value]:
+        """Its files from ConfigMaps and Secrets, by path."""
+        found = {}
+        for path, mount in self.mounts.items():
+            part = text(mount, "subPath")
+            for kind, source in _sources(self.workload.volumes.get(text(mount, "name"), {})):
+                chosen = {text(item, "path"): text(item, "key") for item in each(source, "items")}
+                content = self._content(kind, source)
+                keys = chosen or {key: key for key in ([part] if part and content is None else content or ())}
+                for name, key in keys.items():
+                    if part in ("", name):
+                        found[path if part else f"{path}/{name}"] = self._value(kind, source, key)
+        return found
+
+    @cached_property
+    def readable(self) -> dict[str, str]:
+        """The texts of its files, and of those that an init container may copy for it."""
+        boxes = [*self.workload.init_containers, self]
+        return {path: value.text for box in boxes for path, value in box.files.items() if value.text is not None}
+
+    @cached_property
+    def everything(self) -> str:
+        """Its image, command, variables and files in one text, without comment lines."""
+        boxes = [*self.workload.init_containers, self]
+        variables = [f"{name}={value.text or ''}" for box in boxes for name, value in box.variables.items()]
+        whole = "\n".join([self.image, *(" ".join(box.words) for box in boxes), *variables, *self.readable.values()])
+        return re.sub(r"(?m)^[ \t]*(#|//|-- ).*$", "", whole)
+
+    @cached_property
+    def unseen(self) -> str:
+        """An object from outside the manifests that may hold any of its settings; empty if there is none."""
+        sources = [found for one in each(self.spec, "envFrom") for found in _refs(one, "Ref")]
+        for path, mount in self.mounts.items():
+            for kind, source in _sources(self.workload.volumes.get(text(mount, "name"), {})):
+                if not re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {_name(source)}") and (
+                    kind == CONFIG_MAP or re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
+                ):
+                    sources.append((kind, source))
+        rendered = {(one.kind, one.name) for one in self.workload.release.objects}
+        return next((f"the {kind} {_name(one)}" for kind, one in sources if (kind, _name(one)) not in rendered), "")
+
+    def mount_of(self, path: str) -> dict[str, Any]:
+        """Return the mount that holds a path, or an empty mapping."""
+        around = [mounted for mounted in self.mounts if f"{path}/".startswith(f"{mounted}/")]
+        return self.mounts[max(around, key=len)] if around else {}
+
+    def keeps(self, path: str = "") -> bool:
+        """Return whether a path, or else any of its mounts, outlives the pod."""
+        mounts = [self.mount_of(path)] if path else self.mounts.values()
+        return any(disk in self.workload.volumes.get(text(one, "name"), {}) for one in mounts for disk in _DISKS)
+
+
+def _expanded(use: re.Match[str], variables: dict[str, Value]) -> str:
+    """Return what `$(NAME)` stands for. A long value stays unexpanded, so that a chain of them cannot explode."""
+    known = variables[use[1]].text if use[1] in variables else None
+    return known if known is not None and len(known) <= 253 else use[0]

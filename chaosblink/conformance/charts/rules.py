@@ -1,0 +1,174 @@
+"""What a rule about manifests is, and how the rules are applied. A product adds its own in its module `chart_rules`."""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import cache, cached_property
+from importlib.util import find_spec
+from typing import Any, NamedTuple
+
+import yaml
+
+from chaosblink import components
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts import addresses
+from chaosblink.conformance.charts.objects import Object, flattened, merged
+from chaosblink.conformance.charts.release import Container, Release, Workload
+from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
+from chaosblink.report.chart_reading import ChartResult, Expected
+
+Values = dict[str, Any]
+
+
+class Wrong(NamedTuple):
+    """A finding. It names objects and settings, but never a value that could be a secret."""
+
+    why: str
+    fix: str = ""
+    values: Values | None = None
+    """Values for the outermost chart that repair it."""
+    about: Workload | None = None
+    """The servers whose leader a proof would kill, if the rule is about any kind."""
+
+
+class Unknown(NamedTuple):
+    """The reason why the manifests do not answer a rule's question."""
+
+    why: str
+
+
+HOLDS = None
+"""What a rule yields for each subject that it has looked at. A rule that yields nothing is left out."""
+Found = Iterable[Wrong | Unknown | Unexamined | Expected | None]
+
+
+@dataclass(frozen=True)
+class Product:
+    """What a product's module `chart_rules` offers as `PRODUCT`, besides its rules."""
+
+    words: Mapping[str, str] = field(default_factory=dict)
+    """For each kind of server, a pattern for the schemes and keys of its addresses."""
+    repairs: Callable[[Workload], Mapping[str, Values]] = lambda _pods: {}
+    """Returns the values that repair a rule, by its name, if the workload comes from a known chart."""
+    operated: Callable[[Object], list[dict[str, Any]]] = lambda _object: []
+    """Returns stand-ins for the objects that an operator makes from its own."""
+    peer_ports: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    """The ports on which servers of a kind talk to each other, if those are not the clients'."""
+    need_a_majority: tuple[str, ...] = ()
+    images: tuple[str, ...] = ()
+    """Patterns for the names of its images and their variants, which count as not read unless a rule knows them."""
+
+
+class Subject(Release):
+    """A release with what the products know about it."""
+
+    def __init__(self, objects: list[Object], namespace: str = "") -> None:
+        self.products: list[Product] = [module.PRODUCT for module in product_modules()]
+        self.words = {kind: pattern for one in self.products for kind, pattern in one.words.items()}
+        made = [
+            Object(data, one.source) for one in objects for product in self.products for data in product.operated(one)
+        ]
+        super().__init__([*objects, *made], namespace)
+
+    @cached_property
+    def addresses(self) -> dict[Workload, list[addresses.Address]]:
+        return {pods: addresses.of_workload(pods, self.words) for pods in self.workloads if pods.replicas}
+
+    def repair(self, pods: Workload, name: str) -> Values | None:
+        """Return the values that repair a rule for a workload of a known chart."""
+        return next((pods.values(found) for one in self.products if (found := one.repairs(pods).get(name))), None)
+
+
+@dataclass(frozen=True)
+class ChartRule:
+    """A condition for starting or failing over. One that a live server can break too has the same name there."""
+
+    name: str
+    question: str
+    title: str
+    effect: str
+    fix: str
+    experiment: str
+    check: Callable[[Any], Found]
+
+    def apply(self, subject: Any, off: Mapping[str, str]) -> ChartResult | None:
+        """Return its result, or None if it has nothing to look at."""
+        head = self.name, self.name.partition("-")[0], self.question, self.title
+        if self.name in off:
+            return ChartResult(*head, OFF, off[self.name])
+        try:
+            said = list(self.check(subject))
+        except (AttributeError, LookupError, TypeError, ValueError) as error:  # its message could quote a secret
+            return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
+        wrong = [one for one in said if isinstance(one, Wrong)]
+        unknown = _distinct(one.why for one in said if isinstance(one, Unknown))
+        findings, values = _distinct(one.why for one in wrong), Values()
+        for one in wrong:
+            values = merged(values, one.values or {})
+        result = ChartResult(
+            *head,
+            FAIL if wrong else NOT_CHECKED if unknown else PASS,
+            "; ".join(findings or unknown),
+            self.effect if wrong else "",
+            "; ".join(_distinct(one.fix or self.fix for one in wrong)),
+            self.experiment or next(filter(None, (kill_of(one.about) for one in wrong if one.about)), ""),
+            findings=findings,
+            has_gaps=bool(unknown),
+            unexamined=_distinct(one.what for one in said if isinstance(one, Unexamined)),
+            expected=_distinct(one.what for one in said if isinstance(one, Expected)),
+            snippet=_snippet(values) if values else "",
+        )
+        return result if said else None
+
+
+def rule(
+    name: str, question: str, title: str, *, effect: str, fix: str, experiment: str = ""
+) -> Callable[[Callable[[Any], Found]], ChartRule]:
+    """Turn a function that yields what is wrong into a rule."""
+    return lambda check: ChartRule(name, question, title, effect, fix, experiment, check)
+
+
+def kill_of(pods: Workload) -> str:
+    """Return the experiment that kills the leader among these pods; empty if they have none."""
+    kinds = [components.KNOWN[box.kind] for box in pods.containers if box.kind]
+    return next((f"{kind.name}-{kind.leading}-kill" for kind in kinds if kind.leading), "")
+
+
+def size(servers: list[Container]) -> int:
+    """Return how many pods these servers have together."""
+    return sum(box.workload.replicas for box in servers)
+
+
+def named(servers: list[Container]) -> str:
+    return " and ".join(map(str, servers))
+
+
+@cache
+def product_modules() -> list[Any]:
+    folder = importlib.import_module("chaosblink.products")
+    names = [f"{folder.__name__}.{one.name}.chart_rules" for one in pkgutil.iter_modules(folder.__path__) if one.ispkg]
+    return [importlib.import_module(name) for name in names if find_spec(name)]
+
+
+def _distinct(lines: Iterable[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(filter(None, lines)))
+
+
+def _snippet(values: Values) -> str:
+    """Return values as YAML, with a warning for each text or list, which Helm replaces and does not merge."""
+    whole = [".".join(key) for key, value in flattened(values) if isinstance(value, list) or "\n" in str(value)]
+    notes = "".join(f"# This replaces any {key} of your own: merge the two.\n" for key in whole)
+    return notes + yaml.dump(values, Dumper=_Dumper, sort_keys=False, width=200)
+
+
+class _Dumper(yaml.SafeDumper):
+    """Writes a text of several lines as a block."""
+
+    def represent_scalar(self, tag: str, value: Any, style: str | None = None) -> yaml.ScalarNode:
+        return super().represent_scalar(tag, value, "|" if "\n" in value else style)
+
+    def ignore_aliases(self, data: Any) -> bool:  # noqa: ARG002
+        return True

@@ -1,0 +1,262 @@
+"""Do my values do anything? Finds those without an effect, their lines, and the keys that were probably meant."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from difflib import SequenceMatcher, get_close_matches
+from functools import cached_property
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts import addresses
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.helm import Renderer
+from chaosblink.conformance.charts.objects import at, each, flattened, merged, plain, text
+from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
+from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
+from chaosblink.conformance.charts.start_rules import missing
+from chaosblink.report.chart_reading import VALUES
+from chaosblink.system.redaction import NAMED
+from chaosblink.system.yaml_files import _documents
+
+_AMOUNT = re.compile(
+    r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
+)
+"""The only keys and values that a finding shows, because they are no secrets."""
+_TRIED = 3
+"""How many similar keys are tried for an effect."""
+
+
+class Values:
+    """The values of one reading: the user's, and those that the chart gives its sub-charts."""
+
+    def __init__(self, renderer: Renderer, release: Subject) -> None:
+        self.release, self._renderer = release, renderer
+        self._chart, self._given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
+        self._inherited, self._own = self._chart.inherited(), self._chart.data("values.yaml")
+        self._own_places = _places(str(Path(renderer.chart.source, "values.yaml")), self._chart.text("values.yaml"))
+        self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
+        own = {key: value for key, value in self._own.items() if self._is_its_own(plain(key))}
+        self.defaults = dict(flattened(merged(self._inherited, own)))
+        """The keys that the charts declare for themselves, with their defaults."""
+        self.effective = merged(merged(self._inherited, self._own), self._given)
+
+    def _is_its_own(self, top: str) -> bool:
+        """Return whether a key of values.yaml is a default for the chart's templates, which need not always use it."""
+        return top not in self._inherited and (top == "global" or top in self._words)
+
+    @cached_property
+    def prober(self) -> Prober:
+        return Prober(self._renderer, self._given)
+
+    @cached_property
+    def places(self) -> dict[Key, tuple[str, int]]:
+        """The file and the line that set each key last; no line for a value that an alias repeats elsewhere."""
+        found = dict(self._own_places)
+        for name, content in self._renderer.texts.items():
+            found |= _places(name, content)
+        in_files = dict(flattened(self._renderer.given))
+        return found | {key: ("--set", -1) for key, value in flattened(self._given) if in_files.get(key) != value}
+
+    @cached_property
+    def written(self) -> dict[Key, Any]:
+        """The values that ask for something: not empty, not a default, and not in a part that is turned off."""
+        switches, given = self._chart.switches(), dict(flattened(self._given))
+        return {
+            key: value
+            for key, value in flattened(merged(self._own, self._given))
+            if value not in (None, "", [], {}) and value != self.defaults.get(key)
+            if key in given or not self._is_its_own(key[0])
+            if key not in switches and key[0] != "tags" and self.places.get(key, ("", 0))[1]
+            if not self._is_off(key, switches)
+        }
+
+    def _is_off(self, key: Key, switches: set[Key]) -> bool:
+        flags = [(*key[:depth], name) for depth in range(1, len(key)) for name in ("enabled", "create")]
+        real = [flag for flag in flags if flag != key and (flag in switches or flag in self.defaults)]
+        return any(at(self.effective, *flag[:-1]).get(flag[-1]) is False for flag in real)
+
+    @cached_property
+    def idle(self) -> tuple[list[Key], int]:
+        """The values without an effect, and how many others could not be tried."""
+        changes = {key: changed(value, serial) for serial, (key, value) in enumerate(self.written.items())}
+        switches = [key for key, value in changes.items() if isinstance(value, bool)]
+        others = [key for key, value in changes.items() if not isinstance(value, bool)]
+        idle, untried = self.prober.without_effect(changes, [*split(switches), *split(others)])
+        # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
+        deleted = {key: self.defaults.get(key) for key in changes if key in idle}
+        same, unsure = self.prober.without_effect(deleted, [list(deleted)])
+        backed = self.prober.only_together({key: value for key, value in deleted.items() if key in same})
+        unsure |= backed if self.prober.renders >= MOST_RENDERS else set()
+        return [key for key in changes if key in same - backed], len(untried | unsure)
+
+    @cached_property
+    def nearest(self) -> dict[Key, Key]:
+        """For each value without an effect, the most similar key that has one."""
+        dead = set(self.idle[0])
+        known = [key for key in self.defaults if key not in dead]
+        similar = {key: self._similar(key, known) for key in self.idle[0]}
+        found: dict[Key, Key] = {}
+        for rank in range(_TRIED):
+            asked = {key: its[rank] for key, its in similar.items() if key not in found and rank < len(its)}
+            changes = {other: self._other_than(other, self.written[key]) for key, other in asked.items()}
+            groups = [[key] for key in changes]
+            failed = set[Key]().union(*self.prober.without_effect(changes, groups))
+            found |= {key: other for key, other in asked.items() if other not in failed}
+        return found
+
+    def _other_than(self, key: Key, wanted: Any) -> Any:
+        now = self.now(key)
+        return changed(wanted if now in (None, "", [], {}) else now, 0)
+
+    def now(self, key: Key) -> Any:
+        return at(self.effective, *key[:-1]).get(key[-1])
+
+    def _similar(self, key: Key, known: list[Key]) -> list[Key]:
+        """Return the most similar keys. A mapping without defaults, such as `resources`, stands for all inside it."""
+        scored = []
+        for other in (one for one in known if self._may_mean(key, one)):
+            is_open = self.defaults[other] in (None, {})
+            if likeness := _likeness(_part(key, other) if is_open else key, other, is_open):
+                scored.append((likeness, other))
+        ranked = sorted(scored, reverse=True)[: _TRIED + 1]
+        ties = [rank for rank, (one, other) in enumerate(pairwise(ranked)) if one[0] == other[0]]
+        return [other for _, other in ranked[: min([*ties, _TRIED])]]  # a choice between equals would mislead
+
+    def _may_mean(self, key: Key, other: Key) -> bool:
+        """Return whether both keys are for one chart, or the first only lacks its chart's name."""
+        is_same_chart = other[0] in key or not {key[0], other[0]} & self._inherited.keys()
+        return (is_same_chart or other[1:] == key) and other != key[:1] and other[-1] not in self._inherited
+
+    def layers(self, key: Key) -> Iterator[tuple[str, Any]]:
+        """Yield the place and the value of a key, and those in the chart's own values if the user replaces them."""
+        yield self.place_of(key), self.written[key]
+        if (own := at(self._own, *key[:-1]).get(key[-1])) and key in self._own_places:
+            yield ":".join(map(str, self._own_places[key])), own
+
+    def place_of(self, key: Key) -> str:
+        name, line = self.places[key]
+        return f"{name}:{line}" if line > 0 else name
+
+
+def _part(key: Key, mapping: Key) -> Key:
+    """Return the beginning of a key that ends in about the name of a mapping, or else the whole key."""
+    near = get_close_matches(mapping[-1], key[:-1], 1, 0.9)
+    return key[: key.index(near[0]) + 1] if near else key
+
+
+def _likeness(key: Key, other: Key, is_open: bool) -> float:
+    """Return how likely one key was written for another; 0 if their last names are not alike."""
+    ours, theirs = key[-1].lower(), other[-1].lower()
+    is_below = other[: len(key) - 1] == key[:-1]
+    is_part = is_below and min(len(ours), len(theirs)) > 5 and (ours.endswith(theirs) or ours[:-1] in theirs)
+    alike = SequenceMatcher(None, ours, theirs)
+    if not is_part and (alike.real_quick_ratio() < 0.8 or alike.ratio() < 0.8):
+        return 0
+    shared, strange = set(key[:-1]) & set(other[:-1]), set(other[:-1]) - set(key[:-1])
+    is_common = len(ours) < 8 and not is_open and ours != "env"  # such as `enabled` or `size`
+    has_same_parent = SequenceMatcher(None, "".join(key[-2:-1]), "".join(other[-2:-1])).ratio() >= 0.8
+    if (is_common and not has_same_parent and not is_below) or len(strange) > 2:
+        return 0
+    return 3 + 2 * alike.ratio() + len(shared) - 1.1 * len(strange)
+
+
+def _places(name: str, content: str) -> dict[Key, tuple[str, int]]:
+    """Return each key's file and line, which is 0 if an alias repeats its value."""
+    found: list[tuple[Key, int, int]] = []
+
+    def walk(node: yaml.Node, path: Key) -> None:
+        for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
+            found.append(((*path, str(key.value)), key.start_mark.line + 1, id(value)))
+            walk(value, (*path, str(key.value)))
+
+    roots = [root for root, _ in _documents(content, name)]
+    for root in roots:
+        walk(root, ())
+    first = {node: key for key, _, node in reversed(found)}
+    anchors = {first[node] for key, _, node in found if first[node] != key}
+    return {key: (name, 0 if key in anchors else line) for key, line, _ in found}
+
+
+@rule(
+    "values-unread",
+    VALUES,
+    "Every value changes what is installed",
+    effect="the chart's defaults apply instead",
+    fix="move each value to a key that is read, or delete it",
+)
+def unread(values: Values) -> Found:
+    yield HOLDS
+    if values.written and not values.prober.is_repeatable:
+        yield Unknown("two renders with the same values differ in length, so a value's effect does not show")
+    elif values.written:
+        dead, untried = values.idle
+        groups: dict[tuple[str, Key, Key], list[Key]] = {}
+        for key in dead:
+            groups.setdefault((values.places[key][0], *_moved(key, values)), []).append(key)
+        order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
+        yield from (Wrong(_sentence(values, old, new, keys)) for (_, old, new), keys in order)
+        if untried:
+            yield Unknown(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
+            yield Unexamined(f"the effect of {untried} values")
+
+
+def _moved(key: Key, values: Values) -> tuple[Key, Key]:
+    """Return the part of a key that is wrong, and what is probably meant. Values of one mistake share both."""
+    if not (new := values.nearest.get(key)):
+        alive = [one for one in (*values.defaults, *values.written) if one[0] == key[0] and one not in values.idle[0]]
+        depth = next((n for n in range(1, len(key)) if all(one[:n] != key[:n] for one in alive)), len(key))
+        return key[:depth], ()
+    if new[-1] != key[-1] and values.defaults[new] in (None, {}):
+        return _part(key, new), new
+    while min(len(key), len(new)) > 2 and key[-2:] == new[-2:]:
+        key, new = key[:-1], new[:-1]
+    return key, new
+
+
+def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
+    if len(keys) == 1 and not new:
+        old = keys[0]
+    inside = [".".join(key[len(old) :]) for key in keys if key != old]
+    more = f", and {len(inside) - 6} more" if len(inside) > 6 else ""
+    listed = f" ({', '.join(inside[:6])}{more})" if inside else ""
+    said = f"{values.place_of(keys[0])}: {'.'.join(old)}{listed} has no effect"
+    if not new:
+        return said
+    difference = next(_differences(values, old, new, keys), "")
+    return f"{said}; the nearest key that is read is {'.'.join(new)}{difference}"
+
+
+def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
+    for key in keys:
+        meant = new + key[len(old) :]
+        wanted, now = plain(values.written[key]), plain(values.now(meant))
+        is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
+        if is_safe and wanted != now and not re.search(NAMED, key[-1], re.IGNORECASE):
+            yield f", {'where ' + '.'.join(key[len(old) :]) if key != old else 'which'} is {now} and not {wanted}"
+
+
+@rule(
+    "values-addresses",
+    VALUES,
+    "The addresses in values without an effect would work",
+    effect="moving these values to keys that are read is not enough",
+    fix="name a Service that exists, and that follows the leader",
+)
+def unread_addresses(values: Values) -> Found:
+    release = values.release
+    dead = values.idle[0] if values.written and values.prober.is_repeatable else []
+    for key, place, value in ((one, *layer) for one in dead for layer in values.layers(one)):
+        variables = {text(one, "name"): text(one, "value") for one in each({"list": value}, "list")}
+        settings = variables or {".".join(key[-3:]): plain(value)}
+        for address in addresses.in_settings(settings, release, release.objects[0].default_namespace, release.words):
+            yield HOLDS
+            if meant := missing(release, address):
+                count = addresses.spreads_over(release, meant, address.kind)
+                spread = f", which leads to all {count} servers" if count > 1 else ""
+                yield Wrong(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")

@@ -1,0 +1,1 @@
+"""Finds a platform's servers, for `chaosblink describe` and for the option `--from`."""

@@ -1,0 +1,183 @@
+"""Looks into a running container, and asks what listens there. It only reads, and a password stays with its project."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from dataclasses import replace
+from functools import cached_property
+from typing import NamedTuple
+
+from chaosblink import components
+from chaosblink.components import signs
+from chaosblink.components.signs import Door, Signs, Told
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.place_keys import CONTAINERS
+from chaosblink.platforms.hosts import accounts, engine
+from chaosblink.platforms.hosts.engine import Container
+from chaosblink.platforms.hosts.shell import Shell
+
+IN_FRONT = re.compile(f"{signs.IN_FRONT.pattern}|nginx|traefik|envoy")
+NO_SERVER = re.compile(r"^(\S*/)?(etcd|consul|zookeeper|haproxy|nginx|confd)\b|^\S+ (agent|proxy)\b|exporter")
+"""Commands of programs that often share the image of a server."""
+LOOK = r"""
+for p in /proc/[0-9]*; do
+  [ "$p" != /proc/$$ ] || continue
+  ids=; while read -r key id _; do case $key in Uid: | Gid:) ids=$ids:$id ;; esac; done <"$p/status"
+  echo "process ${ids#:} $(tr '\0\n' '  ' <"$p/cmdline")"
+done 2>/dev/null
+cat /proc/net/tcp /proc/net/tcp6 2>/dev/null; :
+"""
+LISTENER = re.compile(r"(?m)^\s*\d+: \w+:(\w{4}) \w+:0000 0A (?:\S+\s+){5}(\d+)")
+"""The port and the inode of a listening socket in /proc/net/tcp."""
+MOST_PORTS = 6
+"""Each port that does not answer takes seconds."""
+
+
+class Member(NamedTuple):
+    """A server in a container, and the port on which it listens there."""
+
+    found: Found
+    port: int
+    told: Told
+
+
+class Found:
+    """A running container."""
+
+    def __init__(self, told: engine.Inspected, shell: Shell | None = None, place: dict[str, str] | None = None) -> None:
+        """`shell` is on the machine of `place`, which has `engine` and `ssh`. Without them, nothing is asked."""
+        self.told, self._shell, self._place = told, shell, place or {}
+        self._reached: dict[int, tuple[str, int] | None] = {}
+        self.name: str = told["Name"].lstrip("/")
+        self.image: str = told["Config"]["Image"]
+        self.command = " ".join([told["Path"], *(told.get("Args") or ())])
+        self.own_command = " ".join(told["Config"].get("Cmd") or ())
+        """The command without the image's entry point."""
+        named = {**(told["Config"].get("ExposedPorts") or {}), **(told["NetworkSettings"].get("Ports") or {})}
+        self.ports = sorted(int(port.partition("/")[0]) for port in named if port.endswith("/tcp"))
+
+    @property
+    def is_in_front(self) -> bool:
+        program = self.own_command.partition(" ")[0]
+        return bool(IN_FRONT.search(f"{signs.image_name(self.image)} {self.told['Path']} {program}"))
+
+    @property
+    def kind(self) -> str:
+        """The kind of server that its image and its command suggest."""
+        if self.is_in_front or NO_SERVER.search(self.own_command) or NO_SERVER.search(self.command):
+            return ""
+        return signs.kind_of(self.image, self.command, self.ports)
+
+    @property
+    def passes_on(self) -> bool:
+        """Whether it may be a proxy or a pooler."""
+        programs = " ".join(line.partition(" ")[0] for line in self.commands.splitlines())
+        is_proxy = self.is_in_front or bool(IN_FRONT.search(programs))
+        return is_proxy and "exporter" not in f"{self.image} {self.command}"
+
+    @cached_property
+    def commands(self) -> str:
+        """The command line of each of its processes; empty if it has no shell."""
+        return "\n".join(re.findall(r"(?m)^process \d+:\d+ (.+)", self._seen))
+
+    @cached_property
+    def listening(self) -> list[int]:
+        """Its own ports. In a shared network, those are the sockets that its processes hold."""
+        sockets = {inode: int(port, 16) for port, inode in LISTENER.findall(self._seen)}
+        if self.told["HostConfig"]["NetworkMode"].partition(":")[0] in ("host", "container", "ns"):
+            users = dict.fromkeys(re.findall(r"(?m)^process (\d+:\d+)", self._seen))  # only its user sees a socket
+            held = "".join(self._inside("ls -l /proc/[0-9]*/fd 2>/dev/null; :", "--user", user) for user in users)
+            sockets = {inode: port for inode, port in sockets.items() if f"socket:[{inode}]" in held}
+        return sorted(set(sockets.values()))
+
+    def members(self) -> list[Member]:
+        """Return the servers in it. A port is only asked in the protocol of a program that the container runs."""
+        answered: dict[str, Member] = {}
+        for kind in (suspected := self._suspected()):
+            for port in self._ports_for(kind) if kind not in answered else ():
+                answer = self.ask(port, kind, self)
+                if answer and answer.own_port in (0, port) and port not in {each.port for each in answered.values()}:
+                    answered.setdefault(answer.kind, Member(self, port, answer))
+                if kind in answered:
+                    break
+        silent = [kind for kind in suspected if self._may_be(kind)]
+        return list(answered.values()) or [self._unasked(kind) for kind in silent[:1]]
+
+    def ask(self, port: int, kind: str, owner: Found) -> Told | None:
+        """Ask one of its ports with the accounts of `owner`, which is itself or a server behind it."""
+        known = components.KNOWN[kind].signs()
+        if not (place := self.reached_at(port)):
+            return None
+        door = Door(*place, dict(owner.secrets(known)), engine.variables(owner.told), self.commands, self._read)
+        return known.ask(door)
+
+    def reached_at(self, port: int) -> tuple[str, int] | None:
+        """Return where this machine reaches one of its ports, as the clients would."""
+        if not self._shell:
+            return None
+        if port not in self._reached:
+            self._reached[port], entry = None, {**self._place, CONTAINERS: [self.name], "port": port}
+            with suppress(PlatformError), closing(Container(self.name, entry)) as server:
+                self._reached[port] = server.locate()[:2]
+        return self._reached[port]
+
+    def secrets(self, known: Signs) -> Iterator[tuple[str, str]]:
+        """Yield the source and the value of each password that it may have for its clients."""
+        variables = engine.variables(self.told)
+        named = [known.variables, *(each for product in known.products for each in product.variables.values())]
+        for name in dict.fromkeys(name for each in named for name in each.get("password", ()) if variables.get(name)):
+            if value := self._read(variables[name]) if name.endswith("_FILE") else variables[name]:
+                yield f"container:{name}", value
+        for option in known.password_options:
+            if value := accounts.value_of_option(self.told, option):
+                yield f"container:{option}", value
+
+    def _suspected(self) -> list[str]:
+        """Return the kinds of server whose programs it runs; failing that, the kind that it looks like."""
+        running = [kind for kind, known in signs.every().items() if self._runs(known)]
+        return running or ([self.kind] if self.kind and not self.passes_on else [])
+
+    def _runs(self, known: Signs) -> bool:
+        """The program is a command line's first word, or the second after an interpreter."""
+        lines = [line for line in self.commands.splitlines() if known.commands and not NO_SERVER.search(line)]
+        found = [(line, re.search(known.commands, line)) for line in lines]
+        return any(match and line[: match.start() + 1].count(" ") <= 1 for line, match in found)
+
+    def _may_be(self, kind: str) -> bool:
+        """Return whether it is a server although it has not answered. A client with the same image is none."""
+        known = components.KNOWN[kind].signs()
+        if not self.commands:
+            return kind == self.kind
+        return self._runs(known) or (not known.commands and bool(self.listening))
+
+    def _ports_for(self, kind: str) -> list[int]:
+        usual = (components.KNOWN[kind].port, *components.KNOWN[kind].signs().ports)
+        written = [int(port) for port in re.findall(r"(?:--port|-p)[= ](\d{2,5})\b", self.command)]
+        ports = self.listening or list(dict.fromkeys([*written, *self.ports, usual[0]]))
+        return sorted(ports, key=lambda port: (port not in usual, port not in written))[:MOST_PORTS]
+
+    def _unasked(self, kind: str) -> Member:
+        port, known = self._ports_for(kind)[0], components.KNOWN[kind].signs()
+        facts = Told(kind)
+        if self._shell and not self.reached_at(port):
+            facts = replace(facts, note=f"this machine cannot reach its port {port}: publish it")
+        elif self._shell and type(known).ask is not Signs.ask:
+            facts = replace(facts, note=f"it did not answer on port {port}; if it uses TLS, add ca.crt to the account")
+        return Member(self, port, replace(facts, answered=False))
+
+    @cached_property
+    def _seen(self) -> str:
+        return self._inside(LOOK)
+
+    def _read(self, path: str) -> str:
+        return self._inside(shlex.join(["cat", "--", path]))
+
+    def _inside(self, script: str, *options: str) -> str:
+        """Return a script's output in the container; nothing if it fails, as in an image without a shell."""
+        if not self._shell:
+            return ""
+        words = [self._place["engine"], "exec", *options, self.name, "sh", "-c", script]
+        return self._shell.run(f'said=$({shlex.join(words)} 2>/dev/null) && printf %s "$said" || :')

@@ -1,0 +1,223 @@
+"""`chaosblink describe` for containers: a first platform file from what their servers tell. It changes nothing."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import replace
+
+from chaosblink import components
+from chaosblink.components.signs import Guess, Seen
+from chaosblink.discovery import server_proposals
+from chaosblink.discovery.container_survey import Found, Member
+from chaosblink.instances import PlatformError, authority, refuse
+from chaosblink.platforms.file.method_settings import LONGEST_S, Settings
+from chaosblink.platforms.file.platform_file import ACCOUNT
+from chaosblink.platforms.hosts import engine
+from chaosblink.platforms.hosts.shell import Host, Shell
+
+PROJECT = "com.docker.compose.project"
+PLAIN = re.compile(r"[A-Za-z][\w./-]*|[\d.]+:\d+|\d+s")
+WORDS_OF_YAML = ("null", "true", "false", "yes", "no", "on", "off")
+ASKED_THROUGH_PROXY = 3
+"""New connections that must all reach the leader, so that a port which takes turns among the servers is not chosen."""
+ByKind = dict[str, list[Member]]
+
+
+def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> str:
+    """Return a platform file for a Compose project and these containers; `where` may have `engine` and `ssh`."""
+    place = engine.find(where)
+    keys = {"engine": place["engine"], **where}
+    lines = ["# Written by `chaosblink describe`. Read the comments, then try it: chaosblink check --platform FILE"]
+    with Shell(Host.of(place)) as shell:
+        chosen = [*(_of_project(shell, place["engine"], project) if project else ()), *names]
+        inspected = engine.inspect(shell, place["engine"], list(dict.fromkeys(chosen)))
+        everything = sorted((Found(each, shell, place) for each in inspected), key=lambda each: each.name)
+        by_kind, left_out = _clusters([member for each in everything for member in each.members()])
+        if not by_kind:
+            refuse(f"{each.found.name}: {each.told.unsupported}" for each in left_out[:1] if each.told.unsupported)
+            known, seen = ", ".join(components.describable()), ", ".join(each.name for each in everything)
+            raise PlatformError(f"none of {seen} is one of {known}; write the file as in docs/guides/your-servers.md")
+        named = {member.found for members in by_kind.values() for member in members}
+        others = [each for each in everything if each not in named]
+        for kind in by_kind:
+            lines += [f"{kind}:", *(f"  {line}" for line in _entry(kind, by_kind, others, keys))]
+    lines += [
+        _comment(f"{one.found.name} is left out: {one.told.unsupported or one.told.outsider}") for one in left_out
+    ]
+    stores = {one.found for one in left_out if one.told.cluster or one.told.unsupported or one.told.lacks}
+    lines += server_proposals.of_containers([each.told for each in others if each not in stores], by_kind, keys)
+    return "\n".join(lines)
+
+
+def running(where: dict[str, str]) -> dict[str, list[Found]]:
+    """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
+    place, found = engine.find(where), defaultdict(list)
+    with Shell(Host.of(place)) as shell:
+        names = shell.run(f"{place['engine']} ps --format '{{{{.Names}}}}' 2>/dev/null").split()
+        for each in engine.inspect(shell, place["engine"], names) if names else ():
+            found[(each["Config"].get("Labels") or {}).get(PROJECT, "")].append(Found(each))
+    return found
+
+
+def _of_project(shell: Shell, program: str, project: str) -> list[str]:
+    def listed(label: str, template: str) -> list[str]:
+        command = shlex.join([program, "ps", "--filter", f"label={label}", "--format", template])
+        return shell.run(f"{command} 2>/dev/null").split()
+
+    if names := listed(f"{PROJECT}={project}", "{{.Names}}"):
+        return names
+    others = listed(PROJECT, "{{.Names}}")
+    projects = {each["Config"]["Labels"][PROJECT] for each in engine.inspect(shell, program, others)} if others else ()
+    there = f"there are {', '.join(sorted(projects))}" if projects else "start it, or choose another --engine"
+    raise PlatformError(f"{program} runs no container of the Compose project {project!r}; {there}")
+
+
+def _clusters(members: list[Member]) -> tuple[ByKind, list[Member]]:
+    """Return the largest cluster of each kind, and the servers that say that they are not in it."""
+    by_kind: ByKind = {}
+    left_out = []
+    for kind in sorted(
+        {each.told.kind for each in members}, key=lambda kind: (components.store_for(kind) != kind, kind)
+    ):
+        known, chosen = components.KNOWN[kind].signs(), {name: [one.told for one in by_kind[name]] for name in by_kind}
+        alike = [each for each in members if each.told.kind == kind]
+        alike = [each._replace(told=known.among(_with_a_peers_account(each, alike).told, chosen)) for each in alike]
+        sizes = Counter(each.told.cluster for each in alike if each.told.cluster)
+        for each in alike:
+            if each.told.cluster and each.told.cluster != sizes.most_common(1)[0][0]:
+                why = f"it says that it is in another {kind} cluster; describe that one with --container"
+                left_out.append(each._replace(told=replace(each.told, outsider=why)))
+            elif each.told.unsupported or each.told.outsider:
+                left_out.append(each)
+            else:
+                by_kind.setdefault(kind, []).append(each)
+    return by_kind, left_out
+
+
+def _with_a_peers_account(member: Member, alike: list[Member]) -> Member:
+    """Ask again if a container shows no password: a follower often gets its accounts with its leader's data."""
+    peers = {each.told.cluster: each.found for each in reversed(alike) if each.told.account and each.told.cluster}
+    if member.told.cluster or "password" not in member.told.lacks or not peers:
+        return member
+    for peer in peers.values():
+        if (answer := member.found.ask(member.port, member.told.kind, peer)) and answer.account:
+            why = f"it is {answer.account['password']} of {peer.name}, which {member.found.name} lacks"
+            return member._replace(told=replace(answer, account={}, lacks={"password": why}))
+    return member._replace(told=replace(member.told, outsider="it accepts the password of no other server"))
+
+
+def _entry(kind: str, by_kind: ByKind, others: list[Found], keys: dict[str, str]) -> Iterator[str]:
+    """Yield the lines of an entry. Of a variable that may be secret, only the name is taken."""
+    members, server = by_kind[kind], components.KNOWN[kind]
+    first, known, entry = members[0], server.signs(), components.entry_of(kind)
+    yield f"containers: [{', '.join(_text(each.found.name) for each in members)}]"
+    yield from (_line(key, _text(value)) for key, value in keys.items())
+    if len({each.port for each in members}) > 1:
+        yield _line("port", "{" + ", ".join(f"{_text(each.found.name)}: {each.port}" for each in members) + "}")
+    elif first.port != server.port:
+        yield _line("port", str(first.port))
+    hosts, comment = _service(members, others) if entry.has_service else ([], "")
+    if hosts:
+        yield _line("service", _text(hosts[0]) if len(hosts) == 1 else json.dumps(hosts), comment)
+    variables = engine.variables(first.found.told)
+    product = known.product_of(first.found.image, f"{first.found.command}\n{first.found.commands}", variables)
+    has = {
+        value: name
+        for value, candidates in known.variables_of(product, kind).items()
+        for name in reversed(candidates)
+        if variables.get(name)
+    }
+    account, comment = _account(first, has)
+    plain = {value: variables[name] for value, name in has.items() if value in entry.settings}
+    settings = known.settings(Seen(product, first.port, plain, account, next(iter(hosts), ""))) | {
+        **first.told.settings
+    }
+    yield from (_line(key, _text(guess.value), guess.comment) for key, guess in settings.items())
+    if account:
+        sources = ", ".join(f"{name}: {_text(source)}" for name, source in account.items())
+        yield _line(ACCOUNT, f"{{{sources}}}", comment)
+    if entry.has_data:
+        deciding = by_kind.get(server.elected_by, members)
+        yield from _back_within(deciding, Guess(str(product.waits_s), product.name))
+    if server.elected_by and server.elected_by not in by_kind:
+        yield _comment(
+            f"It cannot be tested without its {server.elected_by}. Add: {server.elected_by}: {{containers: [...]}}"
+        )
+    yield from dict.fromkeys(_comment(each.told.line) for each in members if each.told.line)
+    yield from (_comment(f"{each.found.name}: {each.told.note}") for each in members if each.told.note)
+
+
+def _account(first: Member, has: dict[str, str]) -> tuple[dict[str, str], str]:
+    """Return the source of each secret, and what the user must supply. `has` are the variables that may hold one."""
+    answer, entry = first.told, components.entry_of(first.told.kind)
+    secret = [name for name in (*entry.account, *entry.optional_account) if name not in entry.settings]
+    unproven = {name: f"container:{has[name]}" for name in secret if name in has and _holds_value(name, has[name])}
+    account = dict(answer.account) if answer.answered else unproven
+    needed = {name: "" for name in secret if name in entry.account and entry.needs_account} | {**answer.lacks}
+    steps = []
+    for name, why in ((name, why) for name, why in needed.items() if name not in account):
+        variable = f"{answer.kind}_{name}".upper()
+        account[name] = f"file:{name}" if "." in name else f"env:{variable}"
+        step = f"put {name} beside this file" if "." in name else f"export {variable}, or write file:PATH"
+        steps.append(f"{step} ({why})" if why else step)
+    return account, "; ".join(steps)
+
+
+def _holds_value(name: str, variable: str) -> bool:
+    """Return whether `container:VARIABLE` gives the value: a certificate's variable only ever names a file."""
+    return "." not in name or variable.endswith("_FILE")
+
+
+def _back_within(deciding: list[Member], default: Guess) -> Iterator[str]:
+    """Allow twice the time that the servers wait before a failover; `default` is what their product usually waits."""
+    slowest = max((each.told for each in deciding), key=lambda each: each.waits_s)
+    waits_s = slowest.waits_s or int(default.value)
+    if slowest.waits_s:
+        why = f"{slowest.waiter or components.KNOWN[slowest.kind].title} waits {waits_s} s before a failover"
+    else:
+        why = f"a guess: {default.comment} waits {waits_s} s by default"
+    if 2 * waits_s > (usual := Settings().back_within):
+        yield _line("back_within", f"{min(2 * waits_s, LONGEST_S)}s", why)
+    elif waits_s:
+        yield _comment(f"The default bound of {usual} s leaves room: {why}.")
+
+
+def _service(members: list[Member], others: list[Found]) -> tuple[list[str], str]:
+    """Return a proxy's port that leads to the leader, or else the address of every server; and a comment."""
+    first, known = members[0], components.KNOWN[members[0].told.kind].signs()
+    usual = (first.port, *known.pooler_ports)
+    offers = [(each, port) for each in others if each.passes_on for port in each.listening or each.ports]
+    offers.sort(key=lambda offer: (offer[1] not in usual, not engine.published(offer[0].told, offer[1])))
+    owner = next((each for each in members if each.told.account), first)
+    guess = None
+    for proxy, port in offers:
+        if not (place := proxy.reached_at(port)):
+            continue
+        answer = proxy.ask(port, first.told.kind, owner.found) if owner.told.cluster else None
+        if answer and answer.cluster == owner.told.cluster:
+            again = (proxy.ask(port, first.told.kind, owner.found) for _ in range(ASKED_THROUGH_PROXY - 1))
+            if answer.leads and all(each and each.leads for each in again):
+                return [authority(*place)], proxy.name
+        elif not (answer and answer.cluster) and (port in usual or not owner.told.cluster):
+            guess = guess or ([authority(*place)], f"a guess: port {port} of {proxy.name} must lead to the leader")
+    places = [each.found.reached_at(each.port) or (each.found.name, each.port) for each in members]
+    comment = "no proxy was found; if your applications use one, name that" if len(places) > 1 else ""
+    return guess or ([authority(*each) for each in places], comment)
+
+
+def _line(key: str, value: str, comment: str = "") -> str:
+    return f"{key}: {value}  {_comment(comment)}" if comment else f"{key}: {value}"
+
+
+def _comment(text: str) -> str:
+    """Keep a server's words on one line."""
+    return "# " + "".join(letter if letter.isprintable() else " " for letter in text)
+
+
+def _text(value: str) -> str:
+    """Return a value as YAML that reads as this very text."""
+    return value if PLAIN.fullmatch(value) and value.lower() not in WORDS_OF_YAML else json.dumps(value)

@@ -1,0 +1,154 @@
+"""Finds the Secrets and keys with which clients can log in to a server. It uses names, never a Secret's values."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from chaosblink import components
+from chaosblink.components.entry import CA
+from chaosblink.components.signs import Seen, Variables, every
+from chaosblink.discovery.pod_services import labels
+from chaosblink.platforms.kubernetes.api import Json
+
+if TYPE_CHECKING:
+    from chaosblink.discovery.pods import Found
+
+Entry = dict[str, Any]
+Notes = dict[str, str]
+
+
+class Key(NamedTuple):
+    """A key of a Secret."""
+
+    secret: str
+    key: str
+
+
+def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
+    """Return the keys of an entry that say how to log in to the server in a container, and comments on them."""
+    variables = found.signs.variables_of(found.product, found.kind)
+    declared = components.entry_of(found.kind)
+    account = (*declared.account, *declared.optional_account)
+    files = {name: file for name in account if (file := _injected(found.pods[0], box, variables.get(name, ())))}
+    others = {name: names for name, names in variables.items() if name not in files}
+    sources = {name: value for name, names in others.items() if (value := _first(found, box, names))}
+    held = {name: value for name, value in sources.items() if isinstance(value, Key)}
+    plain = {name: value for name, value in sources.items() if isinstance(value, str)}
+    secret, note = ("", "") if "password" in files else _account(found, box, held)
+    entry: Entry = {"secret": secret} if secret else {}
+    notes = {"secret": "; ".join(filter(None, (note, found.product.advice)))}
+    wanted = [name for name in held if name in account]
+    keys = {name: held[name].key if held[name].secret == secret else "/".join(held[name]) for name in wanted}
+    if keys := {name: key for name, key in keys.items() if key != name} | files:
+        entry["keys"], notes["keys"] = keys, "an agent injects these files into the pods" if files else ""
+    name, _, port = service.partition(":")
+    inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
+    seen = Seen(
+        found.product, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
+    )
+    for key, guess in found.signs.settings(seen).items():
+        entry[key], notes[key] = guess
+    if CA not in seen.held and found.signs.uses_tls(seen):
+        notes["secret"] += "; add ca.crt, because the servers use TLS"
+    return entry, notes
+
+
+def _account(found: Found, box: Json, held: dict[str, Key]) -> tuple[str, str]:
+    """Return the Secret with the account, and a comment; add the keys that it provides to `held`."""
+    declared, signs, existing = components.entry_of(found.kind), found.signs, found.around.secrets
+    needed = declared.account
+    if "password" in held and not found.product.secrets:
+        maybe = f"a guess: remove secret and keys if the {components.KNOWN[found.kind].title}s need no password"
+        return held["password"].secret, maybe if signs.usually_has_no_account else ""
+    name = labels(found.pods[0]).get((*found.product.installation, "")[0], "")
+    patterns = [pattern.format(name=name) for pattern in found.product.secrets]
+    if existing is None and patterns and "*" not in patterns[0]:
+        return patterns[0], "a guess: you may not list Secrets"
+    own = f"chaosblink-{found.kind}"
+    loaded = [each["secretRef"]["name"] for each in box.get("envFrom") or [] if "secretRef" in each]
+    for pattern in (*patterns, own, *(loaded if signs.loads_its_account else ())):
+        fitting = {
+            each: _keys(each, keys, needed, signs.other_keys)
+            for each, keys in (existing or {}).items()
+            if fnmatchcase(each, pattern)
+        }
+        fitting = {each: keys for each, keys in fitting.items() if set(needed) - set(declared.settings) <= set(keys)}
+        if ranked := sorted(fitting, key=lambda each: (-len(fitting[each]), each)):
+            held |= fitting[ranked[0]]
+            if len(ranked) > 1:
+                return ranked[0], f"a guess: there is also {', '.join(ranked[1:])}"
+            return ranked[0], "a guess: the servers load it" if pattern in loaded else ""
+    if "password" in held:
+        return held["password"].secret, ""
+    if signs.usually_has_no_account or not needed or (found.product.name and not declared.needs_account):
+        return "", ""
+    remove = "" if declared.needs_account else ", or remove this line if there is none"
+    return own, f"a Secret with {', '.join((*needed, *found.product.account))}: create it, or name yours{remove}"
+
+
+def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, Key]:
+    found = {name: [key for key in (name, *other_keys.get(name, ())) if key in keys] for name in needed}
+    return {name: Key(secret, fitting[0]) for name, fitting in found.items() if fitting}
+
+
+def _first(found: Found, box: Json, names: tuple[str, ...]) -> Key | str | None:
+    """Return the source of the first of these variables that a container has: a Secret's key, or plain text."""
+    variables = {each["name"]: each for each in box.get("env") or []}
+    for name in names:
+        if source := (variables.get(name, {}).get("valueFrom") or {}).get("secretKeyRef"):
+            return Key(source["name"], source["key"])
+        if (value := variables.get(name, {}).get("value")) and "$(" not in value:
+            return _mounted(found.pods[0], box, PurePosixPath(value)) or str(value)
+        for loaded in (each for each in box.get("envFrom") or [] if "secretRef" in each):
+            secret, key = loaded["secretRef"]["name"], name.removeprefix(loaded.get("prefix", ""))
+            if key in (found.around.secrets or {}).get(secret, []):
+                return Key(secret, key)
+    return None
+
+
+def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
+    """Return the injected file that one of these variables names, or else one that is named like them.
+
+    It goes before a Secret, as in the start scripts of Bitnami's images.
+    """
+    annotations = pod["metadata"].get("annotations") or {}
+    files = [file for each in every().values() for file in each._injected_files(annotations)]
+    values = {each["name"]: each.get("value") for each in box.get("env") or []}
+    named = [file for file in files if str(file) in map(values.get, names)]
+    is_first = box is pod["spec"]["containers"][0]  # a sidecar, such as a Sentinel, may have another password
+    alike = [file for file in files if file.name in names and is_first]
+    return str(next(iter(named or alike), ""))
+
+
+def _mounted(pod: Json, box: Json, file: PurePosixPath) -> Key | None:
+    """Return the Secret's key that a container sees as this file."""
+    volumes = {each["name"]: each for each in pod["spec"].get("volumes") or []}
+    mounts = [each for each in box.get("volumeMounts") or [] if file.is_relative_to(each["mountPath"])]
+    if not mounts:
+        return None
+    mount = max(mounts, key=lambda each: len(each["mountPath"]))
+    inside, volume = str(mount.get("subPath", "") / file.relative_to(mount["mountPath"])), volumes[mount["name"]]
+    sources = [each["secret"] for each in (volume, *volume.get("projected", {}).get("sources", [])) if "secret" in each]
+    for source in sources:
+        keys = [item["key"] for item in source["items"] if item["path"] == inside] if source.get("items") else [inside]
+        if keys:
+            return Key(source.get("secretName") or source["name"], keys[0])
+    return None
+
+
+def _probed_host(box: Json) -> str:
+    headers = box.get("readinessProbe", {}).get("httpGet", {}).get("httpHeaders") or []
+    return next((each["value"] for each in headers if each["name"] == "Host"), "")
+
+
+def _files(pod: Json, box: Json) -> tuple[PurePosixPath, ...]:
+    """Return the paths that the pod's definition mounts into a container."""
+    volumes = {each["name"]: each for each in pod["spec"].get("volumes") or []}
+    files = []
+    for mount in box.get("volumeMounts") or []:
+        place, volume = PurePosixPath(mount["mountPath"]), volumes.get(mount["name"], {})
+        items = (volume.get("configMap") or volume.get("secret") or {}).get("items") or []
+        files += [place, *(place / item["path"] for item in items)]
+    return tuple(files)

@@ -1,0 +1,185 @@
+"""Follows Services and their endpoints to find the one through which applications write."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import IntEnum
+from typing import TYPE_CHECKING
+
+from chaosblink.components.signs import IN_FRONT, image_name
+from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES
+from chaosblink.platforms.file.label_selectors import selects as matches
+from chaosblink.platforms.kubernetes.api import Json
+
+if TYPE_CHECKING:
+    from chaosblink.discovery.pods import Found
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    """The pods and EndpointSlices of a namespace, and the keys of its Secrets (None if they may not be read)."""
+
+    pods: list[Json] = field(default_factory=list)
+    slices: list[Json] = field(default_factory=list)
+    secrets: dict[str, list[str]] | None = None
+
+
+class Leads(IntEnum):
+    """Where a Service leads; the best choice is first."""
+
+    TO_THEIR_POOLER = 1
+    TO_THE_LEADER = 2
+    TO_A_POOLER = 3
+    TO_NO_POD = 4
+    TO_ALL = 5
+    TO_ONE = 6
+
+
+GUESSES = {
+    Leads.TO_A_POOLER: "a guess: it leads to a pooler in the same namespace",
+    Leads.TO_NO_POD: "a guess: its labels fit, but no endpoint shows where it leads",
+    Leads.TO_ONE: "a guess: it leads to one server, which may not be the leader",
+}
+
+
+def labels(one: Json) -> dict[str, str]:
+    return dict(one["metadata"].get("labels") or {})
+
+
+def selects(service: Json, pod: Json) -> bool:
+    selector = service["spec"].get("selector")
+    return bool(selector) and selector.items() <= labels(pod).items()
+
+
+def in_front(box: Json) -> bool:
+    """Return whether a container is a pooler, a proxy or an exporter."""
+    return bool(IN_FRONT.search(f"{box['name']} {image_name(box.get('image', ''))}"))
+
+
+def way_in(found: Found) -> tuple[str, str]:
+    """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
+    if not (ways := _best_first(found)):
+        return "", ""
+    (leads, name, port), note = ways[0], GUESSES.get(ways[0][0], "")
+    if leads == Leads.TO_ALL and found.signs.if_service_leads_to_all and len(found.pods) > 1:
+        note = found.signs.if_service_leads_to_all
+    elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
+        pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
+        note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
+    return f"{name}:{port}", note
+
+
+def pooler_of(found: Found) -> tuple[Json, list[Json]] | None:
+    """Return the best Service and its pods, if it leads to a pooler."""
+    ways = _best_first(found)
+    if not ways or ways[0][0] not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
+        return None
+    service = next(each for each in found.services if each["metadata"]["name"] == ways[0][1])
+    return service, _reached(service, found)
+
+
+def has_direct_way(found: Found) -> bool:
+    """Return whether a Service leads to the leader without a pooler."""
+    return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
+
+
+def pooling(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
+    """Return the container of a pooler's pod to which its Service leads, and the port there."""
+    wanted = _port(service, pod, ports)
+    target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
+    boxes = list(filter(_pools, pod["spec"]["containers"]))
+    for box in boxes:
+        for port in box.get("ports") or []:
+            if target in (port.get("name"), port["containerPort"]):
+                return box, port["containerPort"]
+    return boxes[0], target if isinstance(target, int) else wanted
+
+
+def login_page(found: Found) -> tuple[str, str]:
+    """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
+    marks, first = found.product.login_page, found.product.installation[:1]
+    own = {key: labels(found.pods[0]).get(key) for key in first}.items()
+    pods = [pod for pod in found.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
+    for service in found.services if pods else ():
+        has_address = service["spec"].get("clusterIP", "None") not in ("None", "")
+        if has_address and selects(service, pods[0]) and (port := _port(service, pods[0], LOGIN_PORTS)):
+            names = ", ".join(pod["metadata"]["name"] for pod in pods)
+            return f"{service['metadata']['name']}:{port}", f"the login page: {names}"
+    return "", ""
+
+
+def _best_first(found: Found) -> list[tuple[Leads, str, int]]:
+    return sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
+
+
+def _ways(found: Found) -> Iterator[tuple[Leads, str, int]]:
+    for service in found.services:
+        name, spec = service["metadata"]["name"], service["spec"]
+        if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
+            continue
+        reached = _reached(service, found)
+        own = [pod for pod in reached if pod in found.pods]
+        poolers = [pod for pod in reached if not own and any(map(_pools, pod["spec"]["containers"]))]
+        if own and (port := _port(service, own[0], (found.port,))):
+            yield _among_servers(service, own, found), name, port
+        elif poolers and (port := _port(service, poolers[0], found.signs.pooler_ports)):
+            if leads := _pooler(poolers[0], found):
+                yield leads, name, port
+        elif not reached and _related(service, found) and (port := _port(service, found.pods[0], (found.port,))):
+            yield Leads.TO_NO_POD, name, port
+
+
+def _for_reads(service: Json) -> bool:
+    roles = {**labels(service), **(service["spec"].get("selector") or {})}.values()
+    return bool(READS.search(service["metadata"]["name"]) or set(roles) & set(FOLLOWERS))
+
+
+def _pools(box: Json) -> bool:
+    return in_front(box) and "exporter" not in box["name"]
+
+
+def _reached(service: Json, found: Found) -> list[Json]:
+    """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
+    pods = found.around.pods or found.pods
+    if service["spec"].get("selector"):
+        return [pod for pod in pods if selects(service, pod)]
+    name = service["metadata"]["name"]
+    slices = [each for each in found.around.slices if labels(each).get("kubernetes.io/service-name") == name]
+    addresses = {address for each in slices for one in each.get("endpoints") or [] for address in one["addresses"]}
+    return [pod for pod in pods if pod["status"].get("podIP") in addresses]
+
+
+def _among_servers(service: Json, reached: list[Json], found: Found) -> Leads:
+    selector = service["spec"].get("selector") or {}
+    by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
+    if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):
+        return Leads.TO_THE_LEADER
+    return Leads.TO_ONE if len(reached) == 1 < len(found.pods) else Leads.TO_ALL
+
+
+def _pooler(pod: Json, found: Found) -> Leads | None:
+    """Return how sure it is that a pooler writes to these servers; None if it does not."""
+    if set(labels(pod).values()) & set(FOLLOWERS):
+        return None
+    if found.product.installation and _related(pod, found):
+        return Leads.TO_THEIR_POOLER
+    belongs_elsewhere = found.product.installation and set(found.product.installation) <= set(labels(pod))
+    return None if belongs_elsewhere else Leads.TO_A_POOLER
+
+
+def _related(one: Json, found: Found) -> bool:
+    """Return whether a Service or pooler has the labels of these servers' installation."""
+    theirs = labels(one) | (one["spec"].get("selector") or {})
+    servers = labels(found.pods[0])
+    keys = found.product.installation or [key for key in theirs if theirs[key] not in ROLES]
+    return bool(keys) and all(theirs.get(key) == servers.get(key) for key in keys)
+
+
+def _port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:
+    """Return the Service's port that leads to one of these ports of a pod; 0 if there is none."""
+    declared = [port for box in pod["spec"]["containers"] for port in box.get("ports") or []]
+    named = {port["name"]: port["containerPort"] for port in declared if "name" in port}
+    targets = {port["port"]: port.get("targetPort", port["port"]) for port in service["spec"].get("ports") or []}
+    exact = [port for port, target in targets.items() if named.get(target, target) in wanted]
+    return int(next(iter(exact or [port for port in targets if port in wanted]), 0))

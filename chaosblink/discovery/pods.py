@@ -1,0 +1,313 @@
+"""`chaosblink describe`: a cluster's servers, however they were installed."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import yaml
+
+from chaosblink import components
+from chaosblink.components import signs
+from chaosblink.components.signs import UNKNOWN, Product, Signs
+from chaosblink.discovery import pod_accounts as accounts
+from chaosblink.discovery import server_proposals
+from chaosblink.discovery.labels import CHANGING, ROLES
+from chaosblink.discovery.pod_services import (
+    Surroundings,
+    has_direct_way,
+    in_front,
+    labels,
+    login_page,
+    pooler_of,
+    pooling,
+    selects,
+    way_in,
+)
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.label_selectors import selects as selector_selects
+from chaosblink.platforms.file.place_keys import _files_in_pod
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+from chaosblink.platforms.kubernetes.listing import why_not_ready
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """Servers of one kind that belong together, with the Services of their namespace."""
+
+    kind: str
+    port: int
+    owner: str
+    """Kind and name of what manages their pods."""
+    pods: list[Json]
+    services: list[Json]
+    product: Product = UNKNOWN
+    container: str = ""
+    around: Surroundings = field(default_factory=Surroundings)
+
+    @property
+    def namespace(self) -> str:
+        return str(self.pods[0]["metadata"]["namespace"])
+
+    @property
+    def signs(self) -> Signs:
+        return components.KNOWN[self.kind].signs()
+
+    def entry(self) -> dict[str, Any]:
+        """Return their entry in the description."""
+        return self.proposal()[0]
+
+    def proposal(self) -> tuple[dict[str, Any], dict[str, str]]:
+        """Return their entry, and comments on its keys."""
+        entry: dict[str, Any] = {"namespace": self.namespace}
+        notes, boxes = {}, self.pods[0]["spec"]["containers"]
+        box = next((each for each in boxes if each["name"] == self.container), boxes[0])
+        entry["selector"], notes["selector"] = self._selector()
+        if self.port != components.KNOWN[self.kind].port:
+            entry["port"] = self.port
+        if len(boxes) > 1 and [each for each in boxes if self.port in _declared(each)] != [box]:
+            entry["container"] = box["name"]
+        declared = components.entry_of(self.kind)
+        if declared.has_service:
+            service, notes["service"] = way_in(self)
+            entry |= {"service": service} if service else {}
+        if declared.account_of:
+            return entry, notes
+        page, notes["login_service"] = login_page(self)
+        entry |= {"login_service": page} if page else {}
+        own, theirs = accounts.proposal(self, box, entry.get("service", ""))
+        if waits := self.product.waits_s:
+            own["back_within"] = f"{2 * waits}s"
+            theirs["back_within"] = f"a guess: by default, it waits for up to {waits} s before it fails over"
+        return entry | own, notes | theirs
+
+    def _selector(self) -> tuple[str, str]:
+        """Return a selector for exactly these pods, whatever their roles, and a comment."""
+        common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
+        stable = {key: value for key, value in sorted(common.items()) if _stays(key, value)}
+        chosen = {key: common[key] for key in (*self.product.installation, *self.product.servers) if key in common}
+        whole = [each["spec"]["selector"] for each in self.services if all(selects(each, pod) for pod in self.pods)]
+        chosen = chosen or min((each for each in whole if each.items() <= stable.items()), key=len, default=stable)
+        terms = [f"{key}={value}" for key, value in sorted(chosen.items())]
+        strangers = []
+        for other in (pod for pod in self.around.pods if pod not in self.pods):
+            if terms and selector_selects(",".join(terms), labels(other)):
+                terms += (apart := list(self._apart(other, stable))[:1])
+                strangers += [] if apart else [other["metadata"]["name"]]
+        return ",".join(terms), f"a guess: it also selects {', '.join(strangers)}" if strangers else ""
+
+    def _apart(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
+        """Yield terms that select these pods and not the other."""
+        yield from (f"{key}={value}" for key, value in stable.items() if labels(other).get(key) != value)
+        for key, value in sorted(labels(other).items()):
+            if _stays(key, value) and all(labels(pod).get(key) != value for pod in self.pods):
+                yield f"{key}!={value}"
+
+
+def _stays(key: str, value: str) -> bool:
+    return not CHANGING.search(key) and value not in ROLES
+
+
+def described(api: Api) -> str:
+    """Return the cluster's servers as YAML with comments; PlatformError if there are none. Changes nothing."""
+    found = servers(api)
+    if not found:
+        ports = ", ".join(map(str, _kinds_by_port(signs.every())))
+        raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
+    lines = [f"# The servers of cluster {api.cluster}."]
+    judged = list(_judged(found))
+    for each, why in judged:
+        blank, title, *entry = _paragraph(each, why)
+        lines += [blank, title, *_pending(api, each), *entry]
+    taken = {each.kind: each for each, why in judged if not why and each in found}
+    return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
+
+
+def _judged(found: list[Found]) -> Iterator[tuple[Found, str]]:
+    """Yield all servers and their poolers, each with the reason to leave them out of the file, or with none."""
+    taken: dict[str, Found] = {}
+    for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
+        yield each, (why := _left_out(each, each.entry(), taken, found))
+        if not why:
+            taken[each.kind] = each
+            if each.signs.pooler and (pooler := _pooler(each)):
+                optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
+                yield pooler, optional or _left_out(pooler, pooler.entry(), taken, found)
+
+
+def _pending(api: Api, one: Found) -> Iterator[str]:
+    """Yield a comment for each pod that has not started. Only its events tell of a volume that cannot be mounted."""
+    for pod in (each for each in one.pods if each["status"]["phase"] == "Pending"):
+        name, _, why = why_not_ready(pod).partition(": ")
+        if why == "Pending":
+            about = f"involvedObject.uid={pod['metadata'].get('uid')},type=Warning"
+            events = _optional(api, f"{CORE}/namespaces/{one.namespace}/events", fieldSelector=about)
+            why = " ".join(events[-1].get("message", "").split())[:300] if events else "its containers are starting"
+        yield f"# {name} is Pending: {why}"
+
+
+def _beside(taken: dict[str, Found], found: list[Found]) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield a name and an entry for each other workload in the namespaces of the described servers."""
+    poolers = [pooler for each in taken.values() if each.signs.pooler and (pooler := _pooler(each))]
+    known = [pod for each in (*found, *poolers) for pod in each.pods]
+    for namespace, near in {each.namespace: each for each in taken.values()}.items():
+        by_owner = defaultdict(list)
+        for pod in (pod for pod in near.around.pods if pod not in known):
+            by_owner[_owner(pod)].append(pod)
+        for owner, pods in by_owner.items():
+            selector, doubt = Found("", 0, owner, pods, near.services, around=near.around)._selector()
+            if selector and not doubt and not owner.startswith(("Job ", "Node ")):
+                boxes = pods[0]["spec"]["containers"]
+                container = {"container": boxes[0]["name"]} if len(boxes) > 1 else {}
+                yield owner.partition(" ")[2], {"namespace": namespace, "selector": selector, **container}
+
+
+def _paragraph(one: Found, left_out: str) -> list[str]:
+    """Return the lines of an entry, as comments if there is a reason to leave it out."""
+    entry, notes = one.proposal()
+    product = f" ({one.product.name})" if one.product.name else ""
+    text = [f"{one.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
+    if left_out:
+        text = [f"# {line}" for line in (f"Left out, because {left_out}.", *text)]
+    return ["", f"# {one.owner}{product}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
+
+
+def _pooler(servers: Found) -> Found | None:
+    """Return the pooler through which the entry of these servers reaches them."""
+    if not (behind := pooler_of(servers)):
+        return None
+    service, pods = behind
+    box, port = pooling(service, pods[0], servers.signs.pooler_ports)
+    owner = ", ".join(sorted(set(map(_owner, pods))))
+    return Found(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
+
+
+def _lines(key: str, value: Any, note: str) -> list[str]:
+    text = yaml.safe_dump([{key: value}], default_flow_style=False, width=10_000).removeprefix("- ").rstrip()
+    first, *others = f"  {text}".splitlines()
+    return [f"{first}  # {' '.join(note.split())}" if note else first, *others]
+
+
+def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found: list[Found]) -> str:
+    if one.kind in taken:
+        return f"a file has only one {one.kind}"
+    for watched in (each for each in taken.values() if components.KNOWN[each.kind].elected_by == one.kind):
+        if one not in _electors(watched, found):
+            return f"they watch another {components.KNOWN[watched.kind].title}"
+    if not entry["selector"]:
+        return "their pods share no label"
+    if components.entry_of(one.kind).has_service and "service" not in entry:
+        return "no Service with a cluster IP leads to the server that accepts writes"
+    has = [*entry, *(["secret"] if _files_in_pod(entry) else [])]
+    if missing := [key for key in components.entry_of(one.kind).required() if key not in has]:
+        return f"you must add {' and '.join(missing)}"
+    return ""
+
+
+def _electors(one: Found, found: list[Found]) -> list[Found]:
+    """Return the servers that decide its failovers: in the same pods, or else in pods of their own in the namespace."""
+    kind = components.KNOWN[one.kind].elected_by
+    near = [each for each in found if each.kind == kind and each.namespace == one.namespace]
+    shared = [each.pods for each in found if each.kind == one.kind]
+    return [each for each in near if each.pods == one.pods] or [each for each in near if each.pods not in shared]
+
+
+def _can_fail_over(one: Found, found: list[Found]) -> int:
+    """Return how many of the conditions for a failover these servers meet."""
+    return [len(one.pods) > 1, _electors(one, found) != []].count(True)
+
+
+def servers(api: Api) -> list[Found]:
+    """Return the servers of all namespaces, sorted by kind, namespace and owner."""
+    return _below(api, CORE)
+
+
+def _below(api: Api, root: str) -> list[Found]:
+    """Return the servers below a path of the API, which may be that of one namespace."""
+    services: dict[str, list[Json]] = defaultdict(list)
+    for service in api.ask("list services", f"{root}/services")["items"]:
+        services[service["metadata"]["namespace"]].append(service)
+    pods: dict[str, list[Json]] = defaultdict(list)
+    for pod in api.ask("list pods", f"{root}/pods")["items"]:
+        if pod["status"].get("phase") in ("Pending", "Running"):
+            pods[pod["metadata"]["namespace"]].append(pod)
+    found = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]
+    return sorted(found, key=lambda each: (each.kind, each.namespace, each.owner))
+
+
+def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[Found]:
+    groups: dict[tuple[str, int, str, str], list[tuple[Json, Product, str]]] = defaultdict(list)
+    known = signs.every()
+    products = [product for each in known.values() for product in each.products if product.marks]
+    # A Node owns the control plane's pods.
+    for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
+        product = next((each for each in products if selector_selects(each.marks, labels(pod))), UNKNOWN)
+        installation = ",".join(labels(pod).get(key, "") for key in product.installation) or _owner(pod)
+        selecting = [each for each in services if selects(each, pod)]
+        for kind, port, container in _listeners(pod, product, selecting, known):
+            groups[kind, port, product.name, installation].append((pod, product, container))
+    if not groups:
+        return
+    slices = _optional(api, f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
+    secrets = _optional(api, f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type!=helm.sh/release.v1")
+    keys = None if secrets is None else {each["metadata"]["name"]: list(each.get("data") or {}) for each in secrets}
+    around = Surroundings(pods, slices or [], keys)
+    for (kind, port, _, _), members in groups.items():
+        own, (_, product, container) = [member[0] for member in members], members[0]
+        yield Found(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
+
+
+def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
+    """Return a list of objects, or None if the user may not read it."""
+    try:
+        return list(api.ask(f"list {path.rpartition('/')[2]}", path, **query)["items"] or [])
+    except Away:
+        raise
+    except PlatformError:
+        return None
+
+
+def _listeners(
+    pod: Json, product: Product, services: list[Json], known: dict[str, Signs]
+) -> list[tuple[str, int, str]]:
+    """Return the kind, port and container of each server in a pod; `services` select the pod."""
+    boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]
+    targets = [port.get("targetPort", port["port"]) for each in services for port in each["spec"].get("ports") or []]
+    if product.kind and boxes:
+        box = next((each for each in boxes if set(product.ports) & set(_declared(each))), boxes[0])
+        named = [port["containerPort"] for port in box.get("ports") or [] if port.get("name") in targets]
+        served = [port for port in product.ports if port in targets + named]
+        return [(product.kind, (served or product.ports)[0], box["name"])]
+    by_port = _kinds_by_port(known)
+    by_name = {name: kind for kind, each in known.items() for name in each.port_names}
+
+    def kinds(box: Json) -> dict[str, int]:
+        """Return the first port of each kind that a container declares."""
+        ports = [(port["containerPort"], port.get("name", "")) for port in reversed(box.get("ports") or [])]
+        return {kind: number for number, name in ports if (kind := by_port.get(number) or by_name.get(name))}
+
+    servers = [box for box in boxes if len(kinds(box)) == 1]  # a proxy has several
+    found = [(kind, port, box["name"]) for box in servers for kind, port in kinds(box).items()]
+    reached = set(targets) & set(by_port)
+    if len(boxes) == 1 and len(reached) == 1 and not any(map(kinds, pod["spec"]["containers"])):
+        found += [(by_port[port], port, boxes[0]["name"]) for port in reached]
+    return found
+
+
+def _kinds_by_port(known: dict[str, Signs]) -> dict[int, str]:
+    return {port: kind for kind, each in known.items() for port in each.ports}
+
+
+def _declared(box: Json) -> list[int]:
+    return [port["containerPort"] for port in box.get("ports") or []]
+
+
+def _owner(pod: Json) -> str:
+    """Return what manages a pod; for a Deployment's pod, the Deployment and not its ReplicaSet."""
+    managers = pod["metadata"].get("ownerReferences")
+    kind, name = (managers[0]["kind"], managers[0]["name"]) if managers else ("Pod", pod["metadata"]["name"])
+    if kind != "ReplicaSet":
+        return f"{kind} {name}"
+    return f"Deployment {name.removesuffix('-' + labels(pod).get('pod-template-hash', ''))}"

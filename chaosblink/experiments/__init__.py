@@ -1,0 +1,1 @@
+"""Finds experiments, completes them for a platform, and plans a run's rounds."""

@@ -1,0 +1,339 @@
+"""Finds and reads experiments: Chaos Toolkit files in `experiments/` or anywhere else."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from copy import deepcopy
+from dataclasses import dataclass, replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from chaoslib.experiment import ensure_experiment_is_valid
+
+from chaosblink import actions, components, faults
+from chaosblink.clients.workload import usable_paths
+from chaosblink.experiments import experiment_parts, methods
+from chaosblink.experiments.experiment_environment import as_callers, by_environment, for_commands, with_variables
+from chaosblink.experiments.methods import CONTROL, Description
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.storm_plan import LONGEST_S, WAVE_S
+from chaosblink.experiments.variables import check_used
+from chaosblink.faults.effect import whole_number
+from chaosblink.injection.staged import REVERT, Staging
+from chaosblink.judgement import kinds, promises
+from chaosblink.platforms import PlatformError
+from chaosblink.platforms.file.place_keys import FAILOVER
+from chaosblink.system import scalars, text_files, yaml_files
+from chaosblink.system.locations import EXPERIMENTS, ROOT
+from chaosblink.system.schemas import did_you_mean
+from chaosblink.system.terminal import aligned
+
+DEFAULT = "default"
+ROUNDS = 3
+NEEDS_CLUSTER = "needs a cluster"
+STORM = "chaosblink.runs.storm"
+STORM_IS_LOCAL = "a storm needs a local platform"
+ANY_STATE = {"title": "The platform may be in any state", "probes": []}
+"""The steady state of an experiment that has none and does not use our control."""
+_OF_BLINKCHAMBER = re.compile(
+    "clock_jump|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|replace_ca|scale|token_revoke|upgrade"
+)
+"""The actions that its plug-in adds. The manual lists them, so users of the engine alone try them too."""
+
+
+@dataclass(frozen=True, slots=True)
+class Experiment:
+    """An experiment's file and what it declares; `broken` is why it cannot be used."""
+
+    name: str
+    file: Path
+    content: dict[str, Any]
+    title: str = ""
+    tags: tuple[str, ...] = ()
+    component: str = ""
+    """The component under fault: the first tag that names one, or else the first action's victim."""
+    faults: frozenset[str] = frozenset()
+    """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`, and `lag_then_kill` both."""
+    set_number: int = 0
+    """The set that the first action hits, 0 if the plan chooses it."""
+    seconds: int = 0
+    """The usual duration of a round, 0 if its `extensions` do not say."""
+    rounds: int = ROUNDS
+    """How many rounds a run has by default."""
+    also_used: tuple[str, ...] = ()
+    """Further client paths, besides those of the stores and of the component under fault."""
+    broken: str = ""
+    storm_s: int = 0
+    """The length of its storm, 0 if it has none."""
+    redis_wait: bool = False
+    """Whether extra writers send `WAIT` after each write. Only their writes must then survive."""
+    staging: Staging | None = None
+    """What its first staged action does at which stage of the failover."""
+    hunt_at: tuple[str, ...] = ()
+    """The values of its setting `stage` that `chaosblink hunt` tries."""
+    called: str = ""
+    """The name that the user typed, if it differs from the file's path in this process."""
+    back_within_s: int = 0
+    """The outage that a platform file accepts, which a round must wait for."""
+    kind_cores: int = 0
+    """The cores that it needs on kind, where all nodes share one machine."""
+    local_because: str = ""
+    """Why it runs only on a local platform, if its faults do not say so."""
+    method: str = ""
+    """The shared method from which it was made for a platform file."""
+    only_if_named: bool = False
+    """Whether `--all` leaves it out."""
+    file_lacks: str = ""
+    """What the platform file lacks for it; the resolver notes this."""
+
+    @property
+    def takes_a_node(self) -> bool:
+        """Whether it breaks a whole node with everything that runs there."""
+        return any(map(faults.takes_a_node, self.faults))
+
+    @property
+    def needs_cluster(self) -> bool:
+        """Whether it breaks or relies on what only a cluster has."""
+        return "cluster-only" in self.tags or any(map(faults.needs_cluster, self.faults))
+
+    @property
+    def needs_local(self) -> bool:
+        """Whether its file says that it breaks or reads what only a local platform has."""
+        return "local" in self.tags
+
+    @property
+    def sees_recovery(self) -> bool:
+        """Whether the platform shows when it can take the next fault. A managed service does not."""
+        return FAILOVER not in self.faults
+
+    @property
+    def argument(self) -> str:
+        """Its name on a command line, valid in any current folder."""
+        return self.called or (self.name if known().get(self.name) == self.file else str(self.file))
+
+    def write(self, file: Path) -> Path:
+        """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
+        content = as_callers(self.content) if for_commands() else dict(self.content)
+        if CONTROL not in [control.get("provider") for control in content.get("controls", ())]:
+            ours = {"name": "keep off a platform that is not ready", "provider": CONTROL}
+            content = {
+                "steady-state-hypothesis": ANY_STATE,
+                **content,
+                "controls": [ours, *content.get("controls", ())],
+            }
+        # Ours comes first, because it gives the others their secrets.
+        content["controls"] = sorted(content["controls"], key=lambda control: control.get("provider") != CONTROL)
+        if "rollbacks" in content:
+            content["runtime"] = {**content.get("runtime", {}), "rollbacks": {"strategy": "always"}}
+        file.write_text(json.dumps(content, indent=1, default=str), encoding="utf-8")
+        return file
+
+    @property
+    def restarts_in_partition(self) -> bool:
+        """Whether it kills a server that it has cut off."""
+        steps = [step.get("provider", {}) for step in self.content.get("method", ())]
+        return any(step.get("func") == "isolate" and step.get("arguments", {}).get("restart") for step in steps)
+
+
+@cache
+def read(
+    file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+) -> Experiment:
+    """Return the experiment of a file. If it cannot be used, its `broken` says why.
+
+    `description` completes a shared method; by default it is that of the installed platform.
+    """
+    try:
+        content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
+        if not isinstance(content, dict) or not content:
+            what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
+            raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
+        content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
+        experiment_parts.upgrade(content)
+        return parsed(file, with_variables(_completed(file, content, description), variables, var_files))
+    except PlatformError as error:
+        return Experiment(file.stem, file, {}, broken=str(error))
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        wrong = f"{error} is missing" if isinstance(error, KeyError) else error
+        why = f"{file} is not an experiment ({wrong}): run `chaos validate {file}` for details"
+        return Experiment(file.stem, file, {}, broken=why)
+
+
+def _completed(file: Path, content: dict[str, Any], description: Description | None) -> dict[str, Any]:
+    try:
+        return methods.completed(content, description)
+    except PlatformError as error:
+        raise PlatformError(f"{file}: {error}") from None
+
+
+def parsed(file: Path, content: dict[str, Any]) -> Experiment:
+    """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
+    tags = tuple(map(str, content.get("tags", ())))
+    providers = [step["provider"] for step in experiment_parts.steps(file, content) if step["type"] == "action"]
+    our_actions = [
+        each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"
+    ]
+    if not our_actions and not any(map(experiment_parts.may_inject, providers)):
+        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
+        alone = f"to run it without load and verdicts: `chaos run {file}`"
+        raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
+    content = by_environment(content, file)
+    victims, configuration = experiment_parts.victims(file, content, our_actions)
+    content = experiment_parts.reworded(content, our_actions, configuration)
+    component = _component(file, tags, victims)
+    stagings = [
+        experiment_parts.staging(file, each["arguments"], configuration)
+        for each in our_actions
+        if each["func"] == "staged"
+    ]
+    injected = {name for each in our_actions for name in each["func"].replace("_", "-").split("-then-")} - {"staged"}
+    injected |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
+    extensions = kinds.extension(content)
+    also_used = tuple(map(str, extensions.get("also_used", ())))
+    if unknown := [path for path in also_used if path not in usable_paths()]:
+        raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
+    if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
+        raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
+    steps = [step["provider"] for step in experiment_parts.steps(file, content)]
+    storms = [each["arguments"]["seconds"] for each in steps if each.get("module") == STORM]
+    return Experiment(
+        file.stem,
+        file,
+        content,
+        title=str(content["title"]),
+        tags=tags,
+        component=component,
+        faults=frozenset(fault if fault in faults.names() else fault.partition("-")[0] for fault in injected),
+        set_number=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
+        seconds=experiment_parts.setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
+        rounds=experiment_parts.setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
+        kind_cores=experiment_parts.setting(file, extensions, "kind_cores", scalars.whole, 0),
+        local_because=str(extensions.get("local_because", "")),
+        also_used=also_used,
+        storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
+        redis_wait=redis_wait,
+        staging=next(iter(stagings), None),
+        hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
+    )
+
+
+def _component(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
+    words = [*tags, *(victim.partition("/")[0] for victim in victims)]
+    component = next((name for name in words if name in components.KNOWN), "")
+    if not component:
+        wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
+        raise PlatformError(f"{file} has no `tags`, {wanted}")
+    return component
+
+
+def known() -> dict[str, Path]:
+    """Return name and file of every experiment in `experiments/`."""
+    return kinds.files_in(EXPERIMENTS)
+
+
+def every(complain: Callable[[str], None]) -> list[Experiment]:
+    """Return every experiment in `experiments/`; `complain` gets a line about each broken one."""
+    found = [read(file) for file in known().values()]
+    for each in found:
+        if each.broken:
+            complain(each.broken)
+    return found
+
+
+def find(
+    said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+) -> Experiment:
+    """Return the experiment with this name or file; PlatformError if it cannot be run."""
+    files, path = known(), Path(said)
+    places = [files.get(said, path), ROOT / path, EXPERIMENTS / path]
+    file = next((place.absolute() for place in places if place.is_file()), None)
+    if file is None:
+        hint = did_you_mean(path.stem, files) or "; `chaosblink run --list` lists all"
+        if "://" in said:
+            hint = ": download it and name the file"
+        raise PlatformError(f"no experiment {said!r}{hint}")
+    text_files.check_names(file.name)
+    found = read(file, variables, var_files, description)
+    if found.broken:
+        raise PlatformError(found.broken)
+    _check_actions(found)
+    try:
+        ensure_experiment_is_valid(found.content)
+    except Exception as error:  # from the toolkit, its modules or its store of secrets
+        raise PlatformError(f"{file} cannot be run: {' '.join(str(error).split()) or type(error).__name__}") from None
+    return found
+
+
+def _check_actions(found: Experiment) -> None:
+    """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
+    for provider in (step["provider"] for step in experiment_parts.steps(found.file, found.content)):
+        if provider.get("module") == actions.__name__ and not hasattr(actions, name := str(provider.get("func"))):
+            every = vars(actions)["__all__"]
+            hint = did_you_mean(name, every) or f"; there are {', '.join(every)}"
+            if _OF_BLINKCHAMBER.fullmatch(name):
+                hint = f", because it is for BlinkChamber only; use one of {', '.join(every)}"
+            raise PlatformError(f"{found.file} cannot be run: there is no action {name!r}{hint}")
+
+
+def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
+    """Return the experiments of a run: those that are named, else all, else those with the tag `default`.
+
+    A broken file that has promises stays in the run, so that those promises cannot pass untested.
+    """
+    check_values(options)
+    if seconds := storm_length(options):
+        return [with_storm_of(find("storm"), seconds)]
+    if not options.experiments:
+        promised = {name for promise in promises.load() for name in promise.experiments}
+        return [
+            each
+            for each in every(complain)
+            if (each.name in promised if each.broken else options.everything or DEFAULT in each.tags)
+        ]
+    found = named(options, lambda said: find(said, options.variables, options.var_files))
+    check_used(options.variables, [each.file for each in found], complain, options.var_files)
+    return found
+
+
+def check_values(options: Options) -> None:
+    """Raise PlatformError if the options set values but name no experiment."""
+    if (options.variables or options.var_files) and not options.experiments:
+        raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
+
+
+def storm_length(options: Options) -> int:
+    """Return the seconds of the storm that was asked for, 0 without one; PlatformError for contradicting options."""
+    if options.storm is not None and (options.experiments or options.everything):
+        raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
+    return 0 if options.storm is None else whole_number("--storm", options.storm, WAVE_S, LONGEST_S)
+
+
+def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:
+    """Return each experiment that the options name, once."""
+    if options.everything:
+        raise PlatformError("--all runs every experiment: leave out either --all or the names")
+    found = {each.file: each for each in map(lookup, options.experiments)}
+    names = [each.name for each in found.values()]
+    if twice := {name for name in names if names.count(name) > 1}:
+        raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")
+    return list(found.values())
+
+
+def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
+    """Return a storm with another length."""
+    content = deepcopy(usual.content)
+    content["method"][0]["provider"]["arguments"]["seconds"] = seconds
+    return replace(usual, content=content, storm_s=seconds, seconds=usual.seconds * seconds // usual.storm_s)
+
+
+def table(complain: Callable[[str], None], found: list[Experiment] | None = None) -> str:
+    """Return a table of these experiments, by default of all that are installed."""
+    rows = [("experiment", "default", "a round", "tags", "title")]
+    for each in every(complain) if found is None else found:
+        if not each.broken:
+            tags = ", ".join(tag for tag in each.tags if tag != DEFAULT)
+            rows.append((each.name, "yes" if DEFAULT in each.tags else "", f"{each.seconds} s", tags, each.title))
+    return "\n".join(aligned(rows))

@@ -1,0 +1,112 @@
+"""The experiments for a platform file: which there are, and which the options choose."""
+
+from __future__ import annotations
+
+import fnmatch
+import re
+from collections.abc import Callable
+from dataclasses import replace
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.other_servers import is_other
+from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
+from chaosblink.experiments.experiment import DEFAULT, Experiment
+from chaosblink.experiments.experiment_environment import with_variables
+from chaosblink.experiments.maintenance_definition import NAME as WATCHED
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.variables import check_used
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.method_settings import EXPERIMENTS
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.system.plugins import installed
+
+_ALIKE = 0.92
+"""Names that are this similar differ by one or two letters."""
+
+
+def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
+    """Return the experiments for the file's servers, and for the kinds that it lacks."""
+    shipped = [kind for kind in components.describable() if kind in installed("components")]
+    kinds = dict.fromkeys(kind for kind in (*shipped, *parts) if not is_other(kind))
+    found = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
+    return found | single_points.experiments(usable(parts))
+
+
+def experiments(parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None) -> list[Experiment]:
+    """Return the experiments that the options name, or else the default ones that the file allows."""
+    experiment.check_values(options)
+    storm_s = experiment.storm_length(options)
+    possible, description = catalogue(parts, storm_s), Description(parts.content)
+
+    def find(said: str) -> Experiment:
+        if made := possible.get(said) or single_points.of_one_server(said, parts):
+            return made
+        if not Path(said).is_file():
+            why = f"{said} cannot be run with --platform: {refusals.why_not_shared(experiment.find(said))}"
+            raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
+        own = experiment.find(said, options.variables, options.var_files, description)
+        back_within = description.settings(own.component, own.name).back_within
+        return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
+
+    _check_names(parts, [*possible, WATCHED, *(Path(said).stem for said in options.experiments)])
+    if options.experiments:
+        found = experiment.named(options, find)
+        return _with_values(found, options, description, complain) if options.variables or options.var_files else found
+    if storm_s:
+        return [possible["storm"]] if "storm" in possible else []
+    if options.everything:
+        wanted = [each for each in possible.values() if not each.only_if_named]
+    else:
+        wanted = [each for each in possible.values() if DEFAULT in each.tags]
+    return [each for each in wanted if not refusals.lacking(each, parts)] or wanted
+
+
+def _check_names(parts: Parts, known: list[str]) -> None:
+    """Raise PlatformError for an entry of `experiments` that is a slip for a known name, so that no limit is lost.
+
+    Any other name may be that of a user's own experiment which is not part of this run.
+    """
+    for name in parts.content.get(EXPERIMENTS, {}):
+        if fnmatch.filter(known, name) or single_points.of_one_server(name, parts):
+            continue
+        if (file := Path(name)).suffix in (".yaml", ".yml", ".json"):
+            raise PlatformError(f"{EXPERIMENTS}.{name} names a file: write {file.stem}")
+        # A name that differs only in its digits is that of a variant.
+        close = get_close_matches(name, known, cutoff=_ALIKE)
+        if slips := [each for each in close if re.sub(r"[\d-]", "", each) != re.sub(r"[\d-]", "", name)]:
+            raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {slips[0]}?")
+
+
+def _with_values(
+    found: list[Experiment], options: Options, description: Description, complain: Callable[[str], None]
+) -> list[Experiment]:
+    """Give `--var` and `--var-file` to the experiments of shared methods; a user's own file has them already."""
+    templates = {each.name: _template(each, description) for each in found if not each.file.suffix}
+    filled = {name: with_variables(each, options.variables, options.var_files) for name, each in templates.items()}
+    sources = [templates.get(each.name, each.file) for each in found]
+    check_used(options.variables, sources, complain, options.var_files, description)
+
+    def changed(made: Experiment) -> Experiment:
+        parsed = experiment.parsed(made.file, filled[made.name])
+        return replace(made, content=parsed.content, title=parsed.title, staging=parsed.staging)
+
+    return [changed(each) if "configuration" in templates.get(each.name, ()) else each for each in found]
+
+
+def _template(made: Experiment, description: Description) -> dict[str, Any]:
+    """Return the content with every `${name}` still in it, because parsing replaces those that are numbers."""
+    roles = methods.shared()[made.method].roles(made.component) if made.method else ()
+    by_name = dict(methods.new(made.method, made.component, role, description) for role in roles)
+    return by_name.get(made.name, made.content)
+
+
+def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
+    """Return the file without the servers that cannot be used alone."""
+    alone = {kind: why for kind in parts if (why := refusals.missing(kind, parts))}
+    for kind, why in alone.items():
+        progress(f"{components.KNOWN[kind].title} is not tried: {why}")
+    return Parts({kind: entry for kind, entry in parts.content.items() if kind not in alone})

@@ -1,0 +1,241 @@
+"""The experiments of a described platform, and the engine's promises with the bounds of its description."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from chaosblink.clients import stores
+from chaosblink.clients.paths import LOGIN_PATH
+from chaosblink.components import store_for
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.experiments import experiment, experiment_parts, methods, storm_plan
+from chaosblink.experiments.experiment import DEFAULT, Experiment
+from chaosblink.history import OWN_LOAD, OWN_PATH, READ_BACK, own_path
+from chaosblink.judgement import kinds, promises
+from chaosblink.judgement.checkers import checker, of_kind
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.finding import Kind
+from chaosblink.judgement.promises import Promise
+from chaosblink.platforms.file.method_settings import BOUNDS, Description
+from chaosblink.system import plugins, scalars
+
+STORM = "storm"
+STORM_S = 150
+"""The length of a storm that is named as an experiment."""
+ONLY_LEADER = "an endpoint shows only the server that leads"
+UNCHECKED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
+ENDPOINT_SENTENCES = {
+    "nothing-acknowledged-is-lost": (
+        "No acknowledged write is lost or duplicated behind the endpoint, and no refused write is stored"
+    ),
+    "fault-bites": "There is proof that the failover had an effect",
+    "fault-is-gone": "The run leaves nothing on the service",
+}
+"""Narrower sentences for promises that one endpoint can show only in part."""
+READING = ("GET", "HEAD", "OPTIONS")
+IN_A_ROW = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
+"""The faults and tags with which a single step interrupts service several times."""
+ON_FOLLOWERS = "The other servers have every write that the leader has"
+
+
+def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
+    """Return the experiment of each method for each of these components, and a storm through the described stores."""
+    found = [
+        _made(name, component, role, description)
+        for component in components
+        for name, method in methods.shared().items()
+        for role in method.roles(component)
+        if component in description.managed or methods.THROUGH_ENDPOINT not in method.tags
+    ]
+    if hit := list(storm_plan.victims_among(description.components)):
+        slowest = max(description.settings(store, STORM).redundant_within for store in hit)
+        storm = experiment.with_storm_of(
+            _made(STORM, hit[0], "", description, redundant_within=slowest), storm_s or STORM_S
+        )
+        tags = (*hit, STORM)
+        found.append(replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1))
+    return {each.name: each for each in found}
+
+
+def _made(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
+    name, content = methods.new(method, component, role, description, **settings)
+    made = experiment.parsed(Path(name), content)
+    return replace(
+        made,
+        rounds=made.rounds if made.sees_recovery else 1,
+        called=name,
+        method=method,
+        set_number=1,
+        only_if_named=methods.shared()[method].only_if_named,
+        back_within_s=description.settings(component, name).back_within,
+    )
+
+
+def promised(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
+    """Return the promises of these experiments; `copies` is the number of each store's servers."""
+    cases = [_Case(each, description, copies) for each in chosen]
+    found: dict[str, Promise] = {}
+    for entry in promises.of_engine():
+        for case in (each for each in cases if each.is_judged_by(entry)):
+            for promise in case.promises(entry):
+                if found.get(promise.id, promise).bound != promise.bound:  # this experiment has a bound of its own
+                    promise = replace(promise, id=f"{promise.id}-in-{case.name}")
+                found.setdefault(promise.id, promise).experiments.append(case.name)
+    return list(found.values())
+
+
+def _own_labels(chosen: Experiment) -> kinds.Labels:
+    """Return the labels of a user's own experiment. Most of its own tags are ignored."""
+    tags = (chosen.component, "own-file")
+    if chosen.storm_s:
+        return kinds.Labels((*tags, STORM))
+    actions = [step["provider"] for step in chosen.content.get("method", ()) if step.get("type") == "action"]
+    ours = [each for each in actions if each.get("module") == "chaosblink.actions"]
+    faults = sum(each["func"] != "revert" if each in ours else experiment_parts.may_inject(each) for each in actions)
+    several = faults > 1 or IN_A_ROW & {*chosen.faults, *chosen.tags}
+    return kinds.Labels((*tags, "several-faults") if several else tags)
+
+
+class _Case:
+    """One experiment on a described platform. It selects the promises that apply and fills in words and bounds."""
+
+    def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
+        self.name, self._chosen, self._description, self._copies = chosen.name, chosen, description, copies
+        self._store = store_for(chosen.component)
+        self._hit = (
+            [tag for tag in chosen.tags if tag in description.components] if chosen.storm_s else [chosen.component]
+        )
+        if chosen.component == SERVERS:
+            self._hit = description.components or self._hit
+        self._labels = _own_labels(chosen) if chosen.file.suffix else kinds.Labels(chosen.tags, chosen.method)
+        self._stores = {name: store for name in description.components if (store := stores.kind(name))}
+        self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
+
+    def is_judged_by(self, entry: dict[str, Any]) -> bool:
+        """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
+        store = self._stores.get(self._store)
+        hit = [self._stores[name] for name in self._hit if name in self._stores] if self._chosen.storm_s else [store]
+        judged = {
+            name for name, each in self._stores.items() if each.stock_clients
+        } - self._description.without_libraries
+        facts = {
+            "store": self._store if store else "",
+            "described": self._chosen.component in self._description.components,
+            "other_stores": any(name != self._store for name in self._stores),
+            "safe_stores": bool(self._safe_stores),
+            "may_lose": bool(store and self._may_lose(self._store)),
+            "names_servers": all(each and each.names_servers for each in hit),
+            "all_write": bool(store and store.server.all_write),
+            "applications": self._store in judged,
+            "stock_clients": bool(judged),
+            "logins": plugins.load("paths", LOGIN_PATH).component in self._description.components,
+        }
+        met = (facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in entry.get("needs", {}).items())
+        kind = entry["applies_to"]
+        return all(met) and (kind == kinds.EVERY or bool(kinds.matching(kind, {self.name: self._labels})))
+
+    def promises(self, entry: dict[str, Any]) -> Iterator[Promise]:
+        """Yield the promise of an entry, or one for each path of the user's application."""
+        if entry.get("for_each") in ("store", "lossy_store", "other_store"):
+            yield from map(self._with_scope, self._of_each_store(entry))
+            return
+        if not entry.get("for_each"):
+            promise = self._filled(entry, self._words(), self._bounds())
+            yield from map(self._with_scope, _narrowed(promise) if self._description.managed else [promise])
+            return
+        for name, path in self._description.paths.items():
+            about_loss = next((key for key in ("may_lose", READ_BACK) if key in path), "")
+            if entry["for_each"] in ("path", about_loss):
+                own = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
+                words = self._words(name=name, path=own_path(name, path), application=OWN_PATH + name)
+                yield self._filled(entry, words, self._bounds() | own)
+        if self._description.has_locustfile and entry["for_each"] == "path":
+            yield self._filled(entry, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
+
+    def _with_scope(self, promise: Promise) -> Promise:
+        """Add to a promise about lost writes which clients it does not cover."""
+        paths = self._description.paths.items()
+        others = [
+            f"the path {name}"
+            for name, path in paths
+            if str(path.get("method", "GET")).upper() not in READING and READ_BACK not in path
+        ]
+        others += ["the locustfile"] if self._description.has_locustfile else []
+        others += [
+            each for store in self._stores.values() if not store.finds_stock_writes for each in store.stock_clients
+        ]
+        if promise.checker not in of_kind(Kind.LOSS) or not others:
+            return promise
+        scope = f"; this covers the suite's own writers, but not {names(others)}"
+        return replace(promise, sentence=promise.sentence + scope, case_name=promise.case_name or promise.sentence)
+
+    def _of_each_store(self, entry: dict[str, Any]) -> Iterator[Promise]:
+        for name, store in self._stores.items():
+            settings = self._description.settings(name, self.name)
+            if {"store": True, "lossy_store": settings.may_lose, "other_store": name != self._store}[entry["for_each"]]:
+                words = self._words(name=name, path=f"{name}-1" if store.server.has_sets else name)
+                yield self._filled(entry, words, {key: getattr(settings, key) for key in BOUNDS})
+
+    def _filled(self, entry: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
+        fields = {key: value for key, value in entry.items() if key not in promises.OF_ENGINE_ONLY}
+        fields = {"source": "the platform file", **_with_words(fields, words), "experiments": []}
+        if fields["bound"] in BOUNDS:
+            fields["bound"] = 1000 * bounds[fields["bound"]]
+        return Promise(**fields)
+
+    def _may_lose(self, store: str) -> int:
+        is_hit = self._store in (store, SERVERS) or self._chosen.storm_s
+        return self._description.settings(store, self.name if is_hit else "").may_lose
+
+    def _bounds(self) -> dict[str, int]:
+        """Return the bounds in seconds. In a storm, the slowest store decides."""
+        hit = [self._description.settings(name, self.name) for name in self._hit]
+        return {key: max(getattr(each, key) for each in hit) for key in BOUNDS} | {
+            "may_lose": self._may_lose(self._store)
+        }
+
+    def _words(self, **more: str) -> dict[str, Any]:
+        chosen, tags = self._chosen, self._labels.tags
+        event = "the fault" if chosen.file.suffix else kinds.extension(chosen.content)["event"]
+        return more | {
+            "component": STORM if chosen.storm_s else chosen.component,
+            "store": self._store,
+            "event": event,
+            "it_happens": "the fault hits" if chosen.file.suffix else event,
+            "origin": "we undo the fault" if methods.HELD in tags else event,
+            "suffix": "" if DEFAULT in tags else f"-after-{chosen.name.removeprefix(f'{chosen.component}-')}",
+            "since": "heal" if methods.HELD in tags else "t0",
+            "side": "before" if DEFAULT in tags and not self._description.managed else "around",
+            "safe_stores": ",".join(self._safe_stores),
+            "copies": dict(self._copies),
+        }
+
+
+def _narrowed(promise: Promise) -> Iterator[Promise]:
+    """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
+    unchecked = replace(promise, checker="not_run", arguments={"why": ONLY_LEADER})
+    if checker(promise.checker).needs_servers:
+        yield unchecked
+    elif promise.id in ENDPOINT_SENTENCES:
+        yield replace(promise, sentence=ENDPOINT_SENTENCES[promise.id], case_name=None)
+    else:
+        yield promise
+    if promise.checker in of_kind(Kind.LOSS) and promise.arguments.get("stores") == "under-fault":
+        yield replace(
+            unchecked, id="followers-lose-nothing", sentence=ON_FOLLOWERS, case_name=None, bound=0, unit="writes"
+        )
+
+
+def _with_words(value: Any, words: dict[str, Any]) -> Any:
+    """Replace each `$word` in a value. A text that is only one word takes that word's type."""
+    if isinstance(value, dict):
+        return {key: _with_words(each, words) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_with_words(each, words) for each in value]
+    if not isinstance(value, str):
+        return value
+    return words[value[1:]] if value[:1] == "$" and value[1:] in words else Template(value).substitute(words)

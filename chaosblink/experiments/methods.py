@@ -1,0 +1,318 @@
+"""Completes an experiment from a method in `experiments/methods/` and the platform's description.
+
+A method is written once for all components. Its file has the steps that inject the fault, and says how the fault
+ends. The steady state, the hold, the revert and the wait for redundancy are added here (experiments/README.md).
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections.abc import Iterator
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from functools import cache
+from typing import Any
+
+from chaoslib import substitute
+
+from chaosblink import components
+from chaosblink.faults.kill import BACK_OFF_S
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.kinds import METHODS, extension
+from chaosblink.platforms.file.method_settings import (
+    BOUNDS_HELD,
+    READERS,
+    SETTINGS_SCHEMA,
+    Description,
+    Settings,
+    settings_in,
+)
+from chaosblink.probes import FAILOVER_S, LONGEST_FAILOVER_S
+from chaosblink.system import plugins, scalars, yaml_files
+from chaosblink.system.locations import EXPERIMENTS
+from chaosblink.system.schemas import did_you_mean
+
+__all__ = ["SETTINGS_SCHEMA", "Description", "complete", "completed", "new", "shared"]
+
+Content = dict[str, Any]
+BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE = "by-itself", "after-its-steps", "after-a-while"
+AFTER_FAILOVER, AFTER_RESTART = "after-the-failover", "after-the-restart"
+_AFTER_SERVICE = "after-the-clients-are-served"
+"""Like AFTER_FAILOVER, but it also waits for the clients if no leader is hit, because the undo would end a hang."""
+ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART, _AFTER_SERVICE)
+HELD, HEALS = "held-then-undone", "heals-itself"
+UNTIL_SERVED = "held-until-served"
+"""The tag of an experiment that undoes its fault only when the clients are served without the victim."""
+THROUGH_ENDPOINT = "through-endpoint"
+"""The tag of a method for managed services."""
+BOTH_LEAD_S = 5
+"""Seconds for which a fault outlasts the failover, so that two leaders would both acknowledge writes."""
+HELD_S = 10
+"""Seconds for which a fault lasts that causes no failover, unless the description says otherwise."""
+LATE_S = 5
+"""Seconds by which the wait for redundancy outlasts twice its bound, so that a miss is proven on any machine."""
+SPARE_S, LONGEST_TTL_S = 60, 3600
+"""What a fault's time to live adds to its steps, and the longest one that agents accept."""
+CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
+CONTROL = {"type": "python", "module": "chaosblink.controls"}
+_WRITTEN_OUT, _CHECKSUM = ("steady-state-hypothesis", "method", "rollbacks"), "written_out"
+"""The parts that a default experiment's file shows of its shared method, and the extension with their checksum."""
+
+
+@dataclass(frozen=True, slots=True)
+class Method:
+    """A file in `experiments/methods/`, or the steps of an experiment's own file."""
+
+    steps: list[Content]
+    ends: str
+    name: str = "${component}-own"
+    """The name of its experiments, by which a description's settings are found."""
+    event: str = "the fault"
+    description: str = ""
+    hits: list[str] = field(default_factory=list)
+    """`leader`, `follower`, or `server` of a component without a leader: every platform has these experiments."""
+    only_for: list[str] = field(default_factory=list)
+    not_for: list[str] = field(default_factory=list)
+    only_if_named: bool = False
+    """Whether `--all` leaves it out, because it takes long or may destroy data."""
+    kills: bool = False
+    """Whether the fault ends by itself on a platform whose servers restart at once."""
+    tags: list[str] = field(default_factory=list)
+    leader_tags: list[str] = field(default_factory=list)
+    other_tags: list[str] = field(default_factory=list)
+    configuration: Content = field(default_factory=dict)
+
+    def roles(self, component: str) -> list[str]:
+        """Return the roles of a component for which it makes an experiment."""
+        if component in self.not_for or (self.only_for and component not in self.only_for):
+            return []
+        kind = components.KNOWN[component]
+        roles = {"leader": kind.leading, "follower": kind.working[-1]} if kind.leading else {"server": "any"}
+        return [roles[each] for each in self.hits if each in roles]
+
+
+@cache
+def shared() -> dict[str, Method]:
+    """Return every method by the name of its file."""
+    return {file.stem: Method(**yaml_files.read_yaml(file)) for file in sorted((EXPERIMENTS / METHODS).glob("*.yaml"))}
+
+
+@cache
+def installed_description() -> Description:
+    """Return the description for runs without a platform file, which the plug-in of that platform brings."""
+    files = [each.DESCRIPTION for each in plugins.every("promises").values()]
+    return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
+
+
+def new(method: str, component: str, role: str, description: Description, **settings: Any) -> tuple[str, Content]:
+    """Return the name and the content of the experiment that applies a method to a component's role."""
+    content: Content = {
+        "tags": [component],
+        "extensions": [{"name": "chaosblink", "method": method, "role": role, **settings}],
+        "controls": [{"name": "chaosblink", "provider": CONTROL}],
+    }
+    use = _Use(content, description)
+    content |= {"title": use.event[0].upper() + use.event[1:], "description": use.method.description, "tags": use.tags}
+    if "kubernetes" in use.tags:  # which reports a pod ready seconds after it serves
+        content["runtime"] = {"hypothesis": {"strategy": "before-method-only"}}
+    return use.name, completed(content, description)
+
+
+def completed(content: Content, description: Description | None = None) -> Content:
+    """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
+    if not {"method", "ends"} & extension(content).keys():
+        return content
+    content = _without_written_out(content)
+    use = _Use(content, description or installed_description())
+    used_up = ("method", "ends", _CHECKSUM, *READERS)
+    own = {key: value for key, value in extension(content).items() if key not in used_up}
+    own = {"round_takes_s": use.longest_s, **own, "event": use.event, "redis_wait": use.settings.redis_wait}
+    whole = {
+        "contributions": CONTRIBUTIONS,
+        "steady-state-hypothesis": use.steady_state(),
+        **content,
+        "method": list(use.steps()),
+    }
+    whole["extensions"] = [own if each["name"] == own["name"] else each for each in content["extensions"]]
+    if values := {**use.method.configuration, **use.settings.configuration, **content.get("configuration", {})}:
+        whole["configuration"] = values
+    return whole
+
+
+def complete(experiment: Content, configuration: Content) -> None:
+    """Complete in place the experiment that the Chaos Toolkit has loaded, with its configuration."""
+    whole = dict(completed(experiment))
+    experiment.clear()
+    experiment.update(whole)
+    for name, value in experiment.get("configuration", {}).items():
+        configuration.setdefault(name, value)
+
+
+def _without_written_out(content: Content) -> Content:
+    """Drop the steps that were written out for one platform; PlatformError if that would discard a user's changes.
+
+    The rollback is left to our control, which never undoes the faults of another run that holds the platform.
+    """
+    if not {"method", _CHECKSUM} <= extension(content).keys():
+        return content
+    if extension(content)[_CHECKSUM] != _checksum(content):
+        raise PlatformError(
+            "its steps, hypothesis or rollbacks were changed, but it still names a shared method: "
+            "remove `method` from its `extensions`, or edit the output of `chaosblink show` instead"
+        )
+    return {key: value for key, value in content.items() if key not in _WRITTEN_OUT}
+
+
+def _checksum(content: Content) -> str:
+    parts = scalars.meant({key: content.get(key) for key in _WRITTEN_OUT})
+    return f"{zlib.crc32(json.dumps(parts, sort_keys=True, default=str).encode()):08x}"
+
+
+class _Use:
+    """One method, applied to one component of one platform."""
+
+    def __init__(self, content: Content, description: Description) -> None:
+        self._content, own = content, extension(content)
+        self._component = str(next(iter(content.get("tags", ())), ""))
+        if self._component not in components.KNOWN:
+            raise PlatformError(f"its first tag must be the component under fault: {', '.join(components.KNOWN)}")
+        self._kind, self.method = components.KNOWN[self._component], _method_of(content)
+        self._role = str(own.get("role") or self._kind.leading or "any")
+        self._hits_leader = self._role == self._kind.leading
+        self.name: str = substitute(self.method.name, self._names(), None)
+        self.event: str = substitute(self.method.event, self._names(), None)
+        self.settings: Settings = replace(description.settings(self._component, self.name), **settings_in(own, ""))
+        self._components = list(dict.fromkeys([self._component, *self.settings.redundant_with]))
+
+    @property
+    def ends(self) -> str:
+        """How the fault ends for this role on this platform."""
+        # Only a local platform lets the first victim of a staged fault restart (injection/staged.py).
+        may_restart = "staged" not in self.method.tags or "local" in self._content["tags"]
+        if self.method.kills and self.settings.restarts_at_once and may_restart:
+            return BY_ITSELF
+        if self.method.ends == AFTER_FAILOVER and not self._hits_leader:
+            return AFTER_A_WHILE
+        return AFTER_FAILOVER if self.method.ends == _AFTER_SERVICE and self._hits_leader else self.method.ends
+
+    @property
+    def tags(self) -> list[str]:
+        """The tags by which promises find it."""
+        of_role = self.method.leader_tags if self._hits_leader else self.method.other_tags
+        if self._kind.all_write and "default" in self.method.leader_tags:  # any server stands for the leader
+            of_role = ["default", *of_role]
+        ending = HEALS if self.ends == BY_ITSELF and HELD not in self.method.tags else HELD
+        served = [UNTIL_SERVED] if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE) else []
+        return list(dict.fromkeys([self._component, *self.method.tags, *of_role, ending, *served]))
+
+    @property
+    def longest_s(self) -> int:
+        """How long a round may take, if its file does not say how long it usually takes."""
+        return min(self._ttl, 900) + self._redundant_within
+
+    @property
+    def _well(self) -> str:
+        """What the probes of redundancy show."""
+        return "in service" if THROUGH_ENDPOINT in self.method.tags else "redundant"
+
+    @property
+    def _redundant_within(self) -> int:
+        return max(BOUNDS_HELD * self.settings.redundant_within, self.settings.back_within) + LATE_S
+
+    @property
+    def _ttl(self) -> int:
+        """A time that outlasts the failover and, after a kill, a kubelet's back-off."""
+        tags, settings = self.method.tags, self.settings
+        if {"kubernetes", "switchover", "failover"} & {*tags}:  # the cluster or the store decides how long these take
+            return settings.ttl or LONGEST_TTL_S
+        failover = FAILOVER_S if "staged" in tags else LONGEST_FAILOVER_S  # a stage is awaited for all this time
+        back_off = BACK_OFF_S if "kill" in tags else 0
+        held = max(BOUNDS_HELD * settings.back_within, settings.hold_for, failover)
+        return settings.ttl or int(held + SPARE_S + back_off)
+
+    def _names(self) -> Content:
+        """Return the words for a method's name and event."""
+        kind, role = self._kind, self._role
+        noun = kind.noun or kind.title if role == "any" else f"{kind.title} {role}"
+        article = "the" if self._hits_leader else "an" if noun[0] in "aeiouAEIOU" else "a"
+        server = kind.name if role == "any" else f"{kind.name}-{role}"
+        return {"component": kind.name, "title": kind.title, "server": server, "the_server": f"{article} {noun}"}
+
+    def _words(self) -> Content:
+        """Return the words for a method's steps."""
+        settings = self.settings
+        in_set = "@${set}" if "set" in self._content.get("configuration", {}) else ""
+        return self._names() | {
+            "victim": settings.victim or f"{self._component}/{self._role}{in_set}",
+            "follower": f"{self._component}/{self._kind.working[-1]}{in_set}",
+            "ttl": self._ttl,
+            "stays_down": self.ends != BY_ITSELF,
+            "back_within": settings.back_within,
+            "redundant_within": settings.redundant_within,
+            "recovers_within": settings.redundant_within + (0 if settings.restarts_at_once else BACK_OFF_S),
+        }
+
+    def steady_state(self) -> Content:
+        """Return the hypothesis: every component involved is redundant, and a login succeeds."""
+        verb = "is" if len(self._components) == 1 else "are"
+        title = f"{', '.join(self._components)} {verb} {self._well}, logins succeed"
+        probes = [_probe(title, "steady", components=self._components)]
+        for each in self.settings.cluster_probes if "kubernetes" in self._content["tags"] else ():
+            probes.append(_step("probe", each["name"], each["module"], each["func"], each.get("arguments", {})))
+        return {"title": title, "probes": [probe | {"tolerance": True} for probe in probes]}
+
+    def steps(self) -> Iterator[Content]:
+        """Yield the steps that inject the fault, hold it, end it, and wait for redundancy."""
+        steps = deepcopy(self.method.steps)
+        if "method" in extension(self._content):
+            steps = substitute([_in_full(step) for step in steps], self._words(), None)
+        if self.ends in (AFTER_A_WHILE, _AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
+            steps[-1]["pauses"] = {"after": self.settings.hold_for or HELD_S}
+        yield from steps
+        if self.ends == AFTER_RESTART:
+            yield _probe("every killed server has been restarted", "runs_again")
+        if self.ends == AFTER_FAILOVER:
+            arguments = {"component": self._component, "within": self.settings.back_within}
+            failover = _probe("another server leads, or no failover comes", "fails_over", **arguments)
+            yield failover | {"pauses": {"after": BOTH_LEAD_S}} if "leader-returns" in self.tags else failover
+        if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE):
+            yield _probe("the clients are served, or the bound has passed", "clients_are_served")
+        if self.ends != BY_ITSELF:
+            yield _step("action", "end the fault", "chaosblink.actions", "revert", {})
+        for name in self._components:
+            yield _probe(
+                f"{name} is {self._well} again", "becomes_redundant", component=name, within=self._redundant_within
+            )
+
+
+def _method_of(content: Content) -> Method:
+    """Return the method that an experiment names, or its own steps; PlatformError if it is not clear which."""
+    own, steps = extension(content), content.get("method") or []
+    if "method" not in own:
+        if own["ends"] not in ENDINGS or not steps:
+            raise PlatformError(f"`ends` takes {', '.join(ENDINGS)}, and needs steps in `method`")
+        return Method(steps, own["ends"])
+    if (name := str(own["method"])) not in shared():
+        raise PlatformError(
+            f"there is no method {name}{did_you_mean(name, shared()) or f' in {EXPERIMENTS / METHODS}'}"
+        )
+    if steps or "ends" in own:
+        raise PlatformError(f"it names the method {name} and has its own steps or `ends`: remove one of them")
+    return shared()[name]
+
+
+def _in_full(step: Content) -> Content:
+    """Return a step of a shared method, which only names its `action` or `probe`, as the Chaos Toolkit needs it."""
+    kind = "action" if "action" in step else "probe"
+    full = _step(kind, step["name"], step.get("module", f"chaosblink.{kind}s"), step[kind], step.get("arguments", {}))
+    return full | {"pauses": step["pauses"]} if "pauses" in step else full
+
+
+def _probe(name: str, function: str, **arguments: Any) -> Content:
+    return _step("probe", name, "chaosblink.probes", function, arguments)
+
+
+def _step(kind: str, name: str, module: str, function: str, arguments: Content) -> Content:
+    provider = {"type": "python", "module": module, "func": function, "arguments": deepcopy(arguments)}
+    return {"type": kind, "name": name, "provider": provider}

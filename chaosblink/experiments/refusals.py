@@ -1,0 +1,162 @@
+"""Decides why an experiment cannot be run. Each function returns the reason, or "" if there is none.
+
+The resolver asks these functions. Whether one fault is possible is the answer of the place's driver.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from chaosblink import components, faults
+from chaosblink.components.other_servers import SERVERS, is_other
+from chaosblink.experiments.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
+from chaosblink.experiments.options import Options
+from chaosblink.experiments.single_points import Without
+from chaosblink.experiments.watching import Maintenance
+from chaosblink.injection.staged import NEEDS_LOCAL
+from chaosblink.instances import ENDPOINT, Service
+from chaosblink.platforms import Target, in_cluster, selectors
+from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
+from chaosblink.recording import traits
+from chaosblink.system.plugins import installed
+
+
+class UnopenedCluster(FileTarget):
+    """The cluster of a platform file before a Job runs in it. Only the file and the granted rights are known."""
+
+    kind = CLUSTER
+
+    def __init__(self, parts: Parts, granted: Iterable[str] | None = None) -> None:
+        """`granted` are the rights of `allow --also`; by default, all of them."""
+        from chaosblink.platforms.kubernetes import described  # a cluster's client is slow to import
+
+        self.parts, self._refusal = parts, described.refusal
+        self._granted = list(traits.rights().values() if granted is None else granted)
+
+    def cannot(self, fault: str) -> str:
+        return self._refusal(fault, self._granted)
+
+
+def on(chosen: Experiment, target: Target, options: Options | None = None) -> str:
+    """Return why an experiment cannot be run on a platform, or why these options leave it out."""
+    if isinstance(chosen, Maintenance):  # it needs no fault
+        return chosen.file_lacks
+    why = _with_file(chosen, target) if isinstance(target, FileTarget) else _without_file(chosen, target)
+    why = why or _of_names(chosen, target)
+    spares_machine = options and options.everything and not options.slow_machine  # a named one runs on any machine
+    return why or (target.too_small(chosen.kind_cores) if spares_machine else "")
+
+
+def _with_file(chosen: Experiment, target: FileTarget) -> str:
+    """Ask the file before the servers, so that a list of experiments needs no account."""
+    if isinstance(chosen, Without):
+        return lacking(chosen, target.parts) or chosen.refused or of_faults(chosen, target)
+    return (
+        lacking(chosen, target.parts)
+        or of_faults(chosen, target)
+        or of_place(chosen, target)
+        or next((target.why_absent(name) for name in _components(chosen) if name not in target.parts), "")
+        or _of_restart(chosen, target)
+    )
+
+
+def _without_file(chosen: Experiment, target: Target) -> str:
+    return (
+        of_place(chosen, target)
+        or next((target.why_absent(name) for name in _components(chosen) if not target.instances(name)), "")
+        or _of_restart(chosen, target)
+        or _of_service(chosen, target)
+        or of_faults(chosen, target)
+    )
+
+
+def _of_names(chosen: Experiment, target: Target) -> str:
+    """Return which of the servers that the experiment names is missing, so that no fault comes before that error."""
+    steps = [step.get("provider", {}) for step in chosen.content.get("method", ())]
+    victims = [
+        str(each.get("arguments", {}).get("victim")) for each in steps if each.get("module") == "chaosblink.actions"
+    ]
+    named = [each for each in victims if "/=" in each and "$" not in each and not selectors.mistake(each)]
+    try:
+        for victim in () if isinstance(target, UnopenedCluster) else named:
+            selectors.resolve(target, victim)
+    except selectors.SelectorError as error:
+        return str(error)
+    return ""
+
+
+def _components(chosen: Experiment) -> list[str]:
+    return [name for name in (*chosen.tags, chosen.component) if name in components.KNOWN]
+
+
+def of_place(chosen: Experiment, target: Target) -> str:
+    """Return why an experiment needs another kind of place. Only the target's `kind` is read."""
+    if chosen.needs_cluster and not in_cluster(target):
+        return NEEDS_CLUSTER
+    if faults.driver_of(target).controls_machine:
+        return ""
+    if chosen.storm_s and chosen.needs_local:
+        return STORM_IS_LOCAL
+    if chosen.staging and (chosen.needs_local or chosen.staging.refused_by(target)):
+        return NEEDS_LOCAL
+    return chosen.local_because
+
+
+def of_faults(chosen: Experiment, target: Target) -> str:
+    """Return why the platform does not allow the experiment's faults."""
+    reasons = (faults.driver_of(target).refusal_for(fault, chosen.component) for fault in sorted(chosen.faults))
+    return "; ".join(dict.fromkeys(filter(None, reasons)))
+
+
+def _of_restart(chosen: Experiment, target: Target) -> str:
+    return target.cannot_restart_in_partition() if chosen.restarts_in_partition else ""
+
+
+def _of_service(chosen: Experiment, target: Target) -> str:
+    if not chosen.faults & {FAILOVER, "switchover"}:
+        return ""
+    service = target.services().get(chosen.component, Service())
+    return _of_leader_change(chosen, service.has(ENDPOINT), bool(service.value("hand_over")))
+
+
+def _of_leader_change(chosen: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
+    if FAILOVER in chosen.faults and not has_endpoint:
+        return NEEDS_ENDPOINT
+    if "switchover" in chosen.faults and not has_hand_over:
+        return f"the platform file has no {chosen.component}.hand_over"
+    return ""
+
+
+def lacking(chosen: Experiment, parts: Parts) -> str:
+    """Return what a platform file lacks for an experiment."""
+    if why := chosen.file_lacks or missing(chosen.component, parts):
+        return why
+    if (
+        chosen.component == SERVERS
+        and not parts.paths
+        and all(is_other(each) or missing(each, parts) for each in parts)
+    ):
+        return "the platform file has no store and no path, so no client could notice the fault"
+    if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
+        return ONLY_FAILOVER
+    part = parts.get(chosen.component)
+    return _of_leader_change(chosen, bool(parts.managed), bool(part and part.hand_over))
+
+
+def missing(kind: str, parts: Parts) -> str:
+    """Return which entry a platform file lacks for one kind of server: its own, its store's or its electors'."""
+    if kind == SERVERS or (kind in parts and parts[kind].place == ENDPOINT):
+        return ""
+    needed = filter(None, (kind, components.store_for(kind), components.KNOWN[kind].elected_by))
+    return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
+
+
+def why_not_shared(chosen: Experiment) -> str:
+    """Return why an experiment of another package cannot be run with a platform file."""
+    of_engine = {name for name, point in installed("faults").items() if point.module.startswith("chaosblink.")}
+    if own := sorted(chosen.faults - of_engine):
+        return f"{own[0]} needs a platform that BlinkChaos has deployed"
+    return "it is written for the servers of BlinkChamber's own chart"

@@ -1,0 +1,120 @@
+"""The resolver: turns a description and the options into experiments, their promises and the reasons for refusals.
+
+It works in two steps, so that a mistake shows before any server is touched. `choose` needs only the description, which
+is a platform file or else the installed platform. `on` adds what only the platform itself knows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
+
+from chaosblink.experiments import experiment, file_choice, for_platform, refusals, single_points, watching
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.methods import Description
+from chaosblink.experiments.options import Options
+from chaosblink.instances import PlatformError
+from chaosblink.judgement import kinds
+from chaosblink.judgement.promises import Promise
+from chaosblink.platforms import Target
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.runs import for_pytest
+from chaosblink.system.locations import EXPERIMENTS
+
+Complain = Callable[[str], None]
+
+
+@dataclass(frozen=True, slots=True)
+class Resolved:
+    """Experiments, why some of them cannot be run, and the promises that judge them."""
+
+    experiments: list[Experiment]
+    refusals: dict[str, str] = field(default_factory=dict)
+    """The reason for each experiment that cannot be run, by its name."""
+    promises: list[Promise] = field(default_factory=list)
+    """Only `on` binds them, because they depend on the number of servers."""
+
+    @property
+    def possible(self) -> list[Experiment]:
+        """The experiments that are not refused."""
+        return [each for each in self.experiments if each.name not in self.refusals]
+
+
+def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
+    """Return the experiments that the options ask for, and what the platform file lacks for them."""
+    if watched := watching.chosen(options, parts and file_choice.usable(parts)):
+        return Resolved([watched]) if parts is None else _by_file([watched], parts)
+    if parts is None:
+        resolved = Resolved(experiment.chosen(options, complain))
+    else:
+        resolved = _by_file(file_choice.experiments(parts, options, complain), parts)
+    for_pytest.check_block(resolved.possible, parts)
+    return resolved
+
+
+def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
+    """Return the choice with one experiment for each server where its name asks for that."""
+    return _by_file(single_points.for_servers(chosen, target), target.parts)
+
+
+def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
+    """Return the chosen experiments with their refusals and promises on a platform that is open."""
+    refused = _reasons(chosen, lambda each: refusals.on(each, target, options))
+    if chosen and isinstance(chosen[0], watching.Maintenance):
+        return Resolved(chosen, refused, watching.promised(chosen[0], target))
+    if not isinstance(target, FileTarget) or target.promised is not None:
+        return Resolved(chosen, refused, target.promises())
+    described = _by_file(chosen, target.parts).possible
+    return Resolved(chosen, refused, for_platform.promised(described, Description(target.parts.content), target.copies))
+
+
+def offered(parts: Parts | None = None, target: FileTarget | None = None, complain: Complain = print) -> Resolved:
+    """Return every experiment for `--list`. A file's servers outside a cluster are its `target`."""
+    installed = experiment.every(complain)
+    if parts is None:
+        return Resolved(installed)
+    own, platform = file_choice.catalogue(parts), target or refusals.UnopenedCluster(parts)
+    made, others = _by_file(own.values(), parts).experiments, [each for each in installed if each.name not in own]
+    refused = _reasons(made, lambda each: refusals.on(each, platform)) | _reasons(others, refusals.why_not_shared)
+    return Resolved([*made, *others], refused)
+
+
+def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow_options: str = "") -> None:
+    """Raise PlatformError if a file's platform refuses an experiment that is named, or every chosen one.
+
+    `allow_options` complete the `chaosblink allow` command in a reason.
+    """
+    described = _by_file(chosen, target.parts).possible
+    refused = _reasons(described, lambda each: refusals.on(each, target))
+    if refused and (options.needs_all or len(refused) == len(described)):
+        name, why = next(iter(refused.items()))
+        raise PlatformError(f"{name} cannot be run: {why}{f' {allow_options}' if '--also' in why else ''}")
+
+
+def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
+    """Return the refusals that the kind of place decides, so that no platform is started in vain."""
+    place = Target()
+    place.kind = kind
+    return _reasons(chosen, lambda each: refusals.of_place(each, place))
+
+
+def _count_offered(target: Target, chosen: list[Experiment]) -> int:
+    """Count the experiments that were chosen or could have been, without asking a server."""
+    names = {each.name for each in chosen}
+    if any(isinstance(each, watching.Maintenance) for each in chosen):
+        return len(names)
+    if not isinstance(target, FileTarget):
+        return len(names.union(kinds.files_in(EXPERIMENTS)))
+    possible = _by_file(file_choice.catalogue(target.parts).values(), target.parts).possible
+    return len(names.union(each.name for each in possible))
+
+
+def _by_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
+    """Note in each experiment what the file lacks, because a target gets only the file's usable entries."""
+    noted = [replace(each, file_lacks=refusals.lacking(each, parts)) for each in chosen]
+    return Resolved(noted, _reasons(noted, lambda each: each.file_lacks))
+
+
+def _reasons(chosen: Iterable[Experiment], reason: Callable[[Experiment], str]) -> dict[str, str]:
+    return {each.name: why for each in chosen if (why := reason(each))}

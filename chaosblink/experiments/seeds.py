@@ -1,0 +1,36 @@
+"""Says which set of a store a seed hits, and draws seeds with which even a short run hits the first set."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Sequence
+from pathlib import Path
+
+from chaosblink.history import IN_SETS
+from chaosblink.judgement import kinds
+from chaosblink.system.locations import EXPERIMENTS
+
+SETS = 3
+SEEDS = 10**6
+MOST_STEERED = 6
+"""The most experiments that a new seed steers. Each of them rules out two thirds of the seeds."""
+
+
+def set_of(seed: int | None, experiment: str, number: int) -> int:
+    """Return the set that a round hits. The rounds of an experiment take turns."""
+    return (random.Random(f"{seed}/{experiment}").randrange(SETS) + number - 1) % SETS + 1
+
+
+def drawn(named: Sequence[str]) -> int:
+    """Return a new seed with which the named experiments, or else the default ones, begin with set 1.
+
+    Logins use that set as their cache. Choosing the seed, rather than the set, keeps the meaning of every seed.
+    """
+    tags = {name: labels.tags for name, labels in kinds.labels_in(EXPERIMENTS).items()}
+    wanted = {Path(each).stem for each in named} or {name for name in tags if "default" in tags[name]}
+    steered = [name for name in tags if name in wanted and IN_SETS in tags[name][:1]]
+    steered.sort(key=lambda name: "default" not in tags[name])
+    while True:
+        seed = random.randrange(SEEDS)
+        if all(set_of(seed, name, 1) == 1 for name in steered[:MOST_STEERED]):
+            return seed

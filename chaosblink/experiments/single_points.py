@@ -1,0 +1,198 @@
+"""The experiments that take servers away from a platform file: any one of an entry, each in turn, or several together.
+
+Their component is `servers`, the whole platform. So every store is measured, and all must be redundant afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from chaosblink import components, probes
+from chaosblink.components.other_servers import PREFIX, SERVERS, is_other
+from chaosblink.experiments import experiment, methods
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.faults.kill import BACK_OFF_S
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.judgement.kinds import extension
+from chaosblink.platforms import selectors
+from chaosblink.platforms.file.method_settings import Description
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file.server_keys import ACCEPTED, EACH, GROUPS, ONE
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.hosts.other_servers import refusal
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.recording import traits as recording_traits
+from chaosblink.runs import taking_away
+from chaosblink.system import scalars
+from chaosblink.system.schemas import did_you_mean
+
+TAKEN_AWAY, MAY_STOP = "taken-away", "may-stop-service"
+"""All these experiments have the first tag. The second marks an accepted single point of failure."""
+AWAY_S = 30
+"""The minimum seconds for which a server stays away. A typical lease expires in this time, which shows its loss."""
+DESCRIPTION = (
+    "The fault lasts long enough for a delayed effect to show. It ends when every client is served without the victim, "
+    "or when that has not happened in time."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Without(Experiment):
+    """An experiment that takes servers away."""
+
+    refused: str = ""
+    """Why its victims do not allow its fault."""
+    patience_s: int = 0
+    """How much longer the fault may last after its planned time, until the clients are served."""
+    turn: str = ""
+    """Its place in a run that takes several servers away in turn: `server 2 of 5`."""
+
+
+def _ways(together: bool = False) -> dict[str, str]:
+    """Return the faults that take a server away, or several `together`, by the end of their experiments' names."""
+    able = {
+        name: each
+        for name, each in recording_traits.of_engine().items()
+        if each.done and not (together and each.splits)
+    }
+    return {each.way or name: name for name, each in able.items()}
+
+
+def experiments(parts: Parts) -> dict[str, Experiment]:
+    """Return the experiments that follow from the file. `for_servers` later expands `each-server-*`."""
+    return {} if parts.managed else {each.name: each for each in _of_file(parts)}
+
+
+def _of_file(parts: Parts) -> Iterator[Experiment]:
+    place = "node" if parts.in_cluster else "machine"
+    for kind in filter(is_other, parts):
+        name = kind.removeprefix(PREFIX)
+        yield from (_made(parts, name, way, f"a server of {name}", victim=f"{kind}/any") for way in _ways())
+    for way in _ways(together=True):
+        for group in parts.content.get(GROUPS, {}):
+            yield _made(parts, group, way, f"the group {group}", group=group)
+        for store in (components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading):
+            name, leader = f"{store.name}-{store.leading}-{place}", f"{store.name}/{store.leading}"
+            whom = f"everything on the {place} of the {store.title} {store.leading}"
+            yield replace(_made(parts, name, way, whom, victim=leader, whole_machine=True), only_if_named=True)
+        yield replace(_made(parts, EACH, way, "each server in turn"), only_if_named=True, rounds=1)
+
+
+def of_one_server(name: str, parts: Parts) -> Experiment | None:
+    """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
+    subject, way = _split(name)
+    if not subject.startswith(f"{ONE}-") or way not in _ways(together=True) or parts.managed:
+        return None
+    return _made(parts, subject, way, subject.removeprefix(f"{ONE}-"))
+
+
+def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
+    """Return the experiments with each placeholder expanded, and with their victims looked up on the platform."""
+    filled = {one.name: one for each in chosen for one in _filled(each, target)}
+    return [_with_victims(each, target) if isinstance(each, Without) else each for each in filled.values()]
+
+
+def numbered(ordered: list[Experiment]) -> list[Experiment]:
+    """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
+    single = [each for each in ordered if isinstance(each, Without) and each.name.startswith(f"{ONE}-")]
+    turns = {each.name: replace(each, turn=f"server {n} of {len(single)}") for n, each in enumerate(single, 1)}
+    return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
+
+
+def _split(name: str) -> tuple[str, str]:
+    """Return the subject and the way in an experiment's name; the way is empty if it has none."""
+    way = next((each for each in _ways() if name.endswith(f"-{each}")), "")
+    return name.removesuffix(f"-{way}"), way
+
+
+def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:
+    if not isinstance(chosen, Without) or {"victim", "group"} & _arguments(chosen).keys():
+        return [chosen]
+    subject, way = _split(chosen.name)
+    every: dict[str, Experiment] = {}
+    for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
+        victim = taking_away.selector_of([each for each in target.instances() if each.name == name])
+        made = _made(target.parts, f"{ONE}-{name}", way, name, victim=victim)
+        every[made.name] = replace(made, rounds=1)
+    if subject == EACH:
+        return list(every.values())
+    if chosen.name not in every:
+        hint = did_you_mean(chosen.name, every) or f"; there are {', '.join(every)}"
+        raise PlatformError(f"{chosen.name} names no server of the platform file{hint}")
+    return [every[chosen.name]]
+
+
+def _with_victims(chosen: Without, target: FileTarget) -> Experiment:
+    """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
+    arguments, accepted = _arguments(chosen), {*target.settings.get(ACCEPTED, ())}
+    victims = _candidates(arguments, target)
+    if "group" in arguments:
+        may_stop = arguments["group"] in accepted
+    else:
+        may_stop = bool(victims) and all(taking_away.names_of(target, each) & accepted for each in victims)
+    tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
+    basic = recording_traits.of(arguments["fault"]).builds_on
+    reasons = [refusal(target, each.name, one) for each in victims for one in basic if isinstance(target, HostsTarget)]
+    why = next(filter(None, reasons), "")
+    patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too
+    content = chosen.content | {"tags": list(tags)}
+    return replace(chosen, tags=tags, content=content, refused=why, patience_s=patience_s)
+
+
+def _candidates(arguments: dict[str, Any], target: FileTarget) -> list[Instance]:
+    """Return the servers that the fault may hit; none if that depends on the current leader."""
+    if "group" in arguments:
+        return taking_away.members(target, arguments["group"])
+    if arguments.get("whole_machine"):
+        return []
+    kind, _, role = arguments["victim"].partition("/")
+    return target.instances(kind) if role == "any" else selectors.resolve(target, arguments["victim"])
+
+
+def _arguments(chosen: Experiment) -> dict[str, Any]:
+    return dict(chosen.content["method"][0]["provider"]["arguments"])
+
+
+def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Experiment:
+    name = f"{subject.replace('.', '-')}-{way}"  # with a dot, it would be taken for a file
+    fault, description = _ways()[way], Description(parts.content)
+    traits = recording_traits.of(fault)
+    settings = [description.settings(each, name) for each in description.components or [SERVERS]]
+    of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
+    back_within = max(*(each.back_within for each in settings), *of_paths, 0)
+    redundant_within = max(each.redundant_within for each in settings)
+    away_s = settings[0].hold_for or max(AWAY_S, back_within // 2)  # `describe` doubles a failure detector's timeout
+    longest_s = max(away_s, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
+    ttl = settings[0].ttl or min(longest_s, methods.LONGEST_TTL_S)
+    event, own = f"{whom} is {traits.done}", {"back_within": back_within, "redundant_within": redundant_within}
+    content: dict[str, Any] = {
+        "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],
+        "description": DESCRIPTION,
+        "tags": [SERVERS, TAKEN_AWAY, "every-store", methods.HELD],
+        "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **own}],
+        "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
+        "method": [
+            _step("action", f"take away {whom}", "take_away", fault=fault, ttl=ttl, **victims),
+            _step("probe", "a delayed effect has time to show", "stays_away", seconds=away_s),
+            _step("probe", "the clients are served, or the bound has passed", "clients_are_served", probes),
+            _step("probe", "the victims are still away", "still_away", planned_s=away_s),
+        ],
+    }
+    content = methods.completed(content, description)
+    steady = content["steady-state-hypothesis"]
+    steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
+    content["method"][-1]["name"] = "every server is in service again"
+    extension(content).update(event=event, round_takes_s=away_s + 2 * back_within + redundant_within)
+    parsed = experiment.parsed(Path(name), content)
+    made = Without(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
+    made = replace(made, only_if_named=traits.on_request)
+    return replace(made, called=name, faults=frozenset([fault]), set_number=1, back_within_s=back_within)
+
+
+def _step(kind: str, name: str, function: str, module: ModuleType = taking_away, **arguments: Any) -> dict[str, Any]:
+    provider = {"type": "python", "module": module.__name__, "func": function, "arguments": arguments}
+    return {"type": kind, "name": name, "provider": provider}

@@ -1,0 +1,125 @@
+"""Draws a storm from a seed: waves of two faults at a time, or of one if there is only one store."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any
+
+from chaosblink import components, faults
+from chaosblink.clients import stores, workload
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.faults.effect import whole_number
+from chaosblink.history import store_of
+from chaosblink.platforms import Target
+from chaosblink.recording import traits
+
+WAVE_S = 30
+"""Seconds from one wave to the next, unless the platform needs longer to recover."""
+HELD_S = (6, 14)
+"""Shortest and longest time for which a wave's faults last: some end during a failover, others after it."""
+LONGEST_S = 1800
+
+
+@dataclass(frozen=True, slots=True)
+class Drawn:
+    """A fault with its selector and arguments."""
+
+    fault: str
+    victim: str
+    arguments: dict[str, Any] = field(default_factory=dict)
+
+    def __str__(self) -> str:
+        arguments = "".join(f" {name}={str(value).lower()}" for name, value in self.arguments.items())
+        return f"{self.fault} {self.victim}{arguments}"
+
+
+@dataclass(frozen=True, slots=True)
+class Wave:
+    """Faults that are active together; `seed` chooses among servers with the same role."""
+
+    number: int
+    faults: list[Drawn]
+    held_s: int
+    seed: int
+
+    @property
+    def at_s(self) -> int:
+        """The wave's earliest start, in seconds after the storm begins."""
+        return (self.number - 1) * WAVE_S
+
+    def __str__(self) -> str:
+        return f"wave {self.number} at {self.at_s} s, for {self.held_s} s: {' and '.join(map(str, self.faults))}"
+
+
+Victims = dict[str, tuple[str, ...]]
+"""The selectors by store. Each store must survive the loss of one server, whatever happens to the others."""
+
+
+def victims_among(names: Iterable[str]) -> Victims:
+    """Return the selectors of the victims in each store. A leader is listed twice, so that it is hit more often."""
+    kinds = [store.server for name in names if (store := stores.kind(name)) and store.server.leading]
+    kinds.sort(key=lambda kind: (kind.has_sets, not kind.takes_clock_jumps))
+    return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
+
+
+def _cards() -> list[tuple[str, traits.Card]]:
+    """Return the cards of all installed faults, each with its fault's name, in the order of the deck."""
+    cards = [(name, card) for name in faults.names() for card in traits.of(name).cards]
+    return sorted(cards, key=lambda each: each[1].place)
+
+
+def _stores_for(card: traits.Card, victims: Victims) -> list[str]:
+    return [store for store in victims if not card.only_if or getattr(components.KNOWN[store], card.only_if)]
+
+
+def victims_of(target: Target) -> Victims:
+    """Return the victims of a platform's stores."""
+    return victims_among(target.services())
+
+
+def patient_paths(spec: Spec) -> list[PathSpec]:
+    """Return the patient writers of every store, because a wave may hit any. Only they try a replaced leader."""
+    one_path_each = {store_of(path.path): path for path in workload.every_stores_paths(spec)}
+    return [patient for path in one_path_each.values() for patient in workload.patient_paths(spec, [path])]
+
+
+def left_out(target: Target) -> dict[str, str]:
+    """Return the faults that this platform does not allow, and why."""
+    alone = "on your servers, it runs only as an experiment of its own"
+    reasons = {name: alone if target.kind in card.not_on else faults.refusal(name, target) for name, card in _cards()}
+    return {name: why for name, why in reasons.items() if why}
+
+
+def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
+    """Return the waves of a storm; a longer storm with the same seed begins with the same waves.
+
+    Faults are dealt like cards, so that every kind occurs before any is repeated. Without `victims`, every installed
+    store is hit.
+    """
+    victims = victims_among(stores.names()) if victims is None else victims
+    chance, waves = random.Random(seed), []
+    kinds = [(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
+    kinds = [kind for kind in kinds if kind[0] not in without and kind[2]]
+    deck = chance.sample(kinds, len(kinds))
+    for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):
+        deck += chance.sample(kinds, len(kinds))
+        drawn: dict[str, Drawn] = {}
+        for _ in range(min(2, len(victims))):
+            name, arguments, possible = kind = next(kind for kind in deck if set(kind[2]) - set(drawn))
+            deck.remove(kind)
+            store = chance.choice([store for store in possible if store not in drawn])
+            drawn[store] = Drawn(name, chance.choice(victims[store]), arguments)
+        waves.append(Wave(number, list(drawn.values()), chance.randint(*HELD_S), chance.randrange(2**31)))
+    return waves
+
+
+def described(target: Target, seed: int, seconds: int, command: str) -> str:
+    """Return the plan for the terminal, with the command that replays it."""
+    without = left_out(target)
+    lines = [
+        *draw(seed, seconds, without, victims_of(target)),
+        *(f"{name} is not run: {why}" for name, why in without.items()),
+    ]
+    return "\n".join([*map(str, lines), f"replay it with: {command}"])

@@ -1,0 +1,90 @@
+"""The base of the faults that work in every place, because they use only the verbs of `verbs`."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Any
+
+from chaosblink.faults.effect import Effect, Needs, Victim
+from chaosblink.faults.local_verbs import Nearby
+
+if TYPE_CHECKING:
+    from chaosblink.components.deployment import Deployment
+    from chaosblink.faults.verbs import Left, Servers, Span
+    from chaosblink.instances import Instance
+    from chaosblink.platforms.hosts.server import HostedServer
+    from chaosblink.recording.traits import Traits
+
+
+class ServerFault:
+    """A subclass says how it hits and what that leaves. The place undoes it, and finds its traces.
+
+    The methods from `inject` on serve processes on this machine. On hosts, the driver wraps the class instead.
+    """
+
+    needs = Needs.PROCESSES
+    name: str
+    traits: Traits
+    leaves: tuple[Left, ...]
+    """What its verbs leave behind, in the order of the undo."""
+    stays_down = False
+    """Whether a dead victim starts again only when the fault ends."""
+    checks_clients = False
+    """Whether a run in a cluster calls `check_clients` when the agents have answered."""
+    script = ""
+    """Shell functions for the victim's network, or for its host."""
+    place: type[Nearby] = Nearby
+    """The verbs for processes on this machine; a driver may set a subclass."""
+
+    def __init__(self, target: Any) -> None:
+        self._target = target
+        self.settings: dict[str, Any] = {}
+        """The arguments that its proof repeats."""
+
+    def prepare(self, servers: Servers) -> None:
+        """Do what takes time, before the fault's moment."""
+
+    def hit(self, servers: Servers) -> Span:
+        """Break the servers, prove it, and return when the first effect came."""
+        raise NotImplementedError
+
+    def variables(self, _victim: Victim) -> dict[str, object]:
+        """Return the variables of the scripts. `link_undo` and `link_traces` may name functions that end RULES."""
+        return {}
+
+    @classmethod
+    def host_lacks(cls, _server: HostedServer) -> str:
+        """Return why a server outside a cluster does not allow the fault, apart from `builds_on`."""
+        return ""
+
+    def check_victims(self, victims: list[Victim], selector: str) -> None:
+        """Raise FaultError if these servers of a platform file cannot be hit together."""
+
+    def check_clients(self, _target: Deployment, _instance: Instance) -> str:
+        """Raise FaultError unless the run's clients meet the fault as they should; return a remark for the user."""
+        return ""
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Break every victim, and return once that is proven."""
+        servers = self._servers(victims)
+        self.prepare(servers)
+        servers.aim()
+        asked = time.monotonic_ns()
+        t0 = self.hit(servers).earliest
+        proof = {"asked": asked, **servers.moments, **self.settings, "victims": servers.evidence}
+        return Effect(self.name, victims, t0, proof)
+
+    def revert(self, effect: Effect) -> None:
+        """Undo the fault; no error when it is already undone."""
+        self._servers(effect.victims).undo()
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        """Return the remaining traces of the fault, one line each."""
+        return self._servers(victims).left()
+
+    def end_hold(self, victims: list[Victim]) -> None:
+        """Let a kubelet restart victims that are held down, without waiting for it."""
+        self._servers(victims).end_hold()
+
+    def _servers(self, victims: list[Victim]) -> Nearby:
+        return self.place(self._target, self, victims)

@@ -1,0 +1,206 @@
+"""Give the arguments of actions and probes the types of their signatures, and refuse doubtful ones before any fault.
+
+A value from `--var`, from the environment or in quotes arrives as text. An argument is a duration if its name says so:
+`ttl`, `within`, `seconds` or `*_s`, and `ms` or `*_ms`.
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import inspect
+from collections.abc import Callable, Collection, Iterator
+from string import Template
+from types import NoneType, UnionType
+from typing import Any, Literal, Union, get_args, get_origin
+
+from chaoslib import substitute
+from chaoslib.exceptions import ActivityFailed
+
+from chaosblink import components, faults
+from chaosblink.faults.effect import Needs
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import selectors
+from chaosblink.system import plugins, scalars
+from chaosblink.system.schemas import did_you_mean
+
+OURS = "chaosblink."
+"""Prefix of the modules whose functions are checked."""
+ABOVE_ZERO, NOT_NEGATIVE = ("ttl", "times"), ("within",)
+TIMEOUT = ("timeout",)
+LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
+"""Arguments whose limits the class of a fault checks when it is created."""
+
+
+def add_activities(module: dict[str, Any], group: str) -> None:
+    """Give a module an `__all__`: its own public functions, and those of other names in that of each entry point."""
+    own = [name for name, each in module.items() if getattr(each, "__module__", None) == module["__name__"]]
+    module["__all__"] = sorted(name for name in own if not name.startswith("_"))
+    for plugin in plugins.every(group).values():
+        added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
+        module.update(added, __all__=sorted([*module["__all__"], *added]))
+
+
+def convert_calls(module: dict[str, Any]) -> None:
+    """Make every function in a module's `__all__` convert its arguments; `module` is its `globals()`."""
+    module.update({name: _converting(module[name], module["__name__"]) for name in module["__all__"]})
+
+
+def _converting(function: Callable[..., Any], module: str) -> Callable[..., Any]:
+    @functools.wraps(function)
+    def call(*positional: Any, **named: Any) -> Any:
+        bound = _signature(function).bind(*positional, **named)
+        try:
+            bound.arguments.update(converted(function, bound.arguments))
+        except PlatformError as error:
+            raise ActivityFailed(f"{function.__name__}: {error}") from None
+        return function(*bound.args, **bound.kwargs)
+
+    call.__module__ = module
+    return call
+
+
+@functools.cache
+def _signature(function: Callable[..., Any]) -> inspect.Signature:
+    return inspect.signature(function, eval_str=True)
+
+
+def converted(function: Callable[..., Any], values: dict[str, Any]) -> dict[str, Any]:
+    """Return those arguments that the function has, each with its type; PlatformError for a doubtful one."""
+    found = {}
+    for name, parameter in _signature(function).parameters.items():
+        if name not in values or (values[name] is None and parameter.default in (None, False, "")):
+            continue
+        try:
+            found[name] = _as(parameter.annotation, name, values[name])
+        except ValueError as wanted:
+            raise PlatformError(f"{name} takes {wanted}, not {values[name]!r}") from None
+    return found
+
+
+def _as(kind: Any, name: str, value: Any) -> Any:
+    """Return a value as this type; ValueError names what the type takes."""
+    origin, inner = get_origin(kind) or kind, [each for each in get_args(kind) if each is not NoneType]
+    if origin in (Union, UnionType):
+        return _as(inner[0], name, value) if len(inner) == 1 and value is not None else value
+    if origin is Literal:
+        if str(value) not in (choices := {str(each): each for each in inner}):
+            raise ValueError(" or ".join(choices))
+        return choices[str(value)]
+    if origin is list and inner:
+        items = [each.strip() for each in value.split(",")] if isinstance(value, str) else value
+        if not isinstance(items, list | tuple):
+            raise ValueError("a list")
+        return [_as(inner[0], name, each) for each in items]
+    if origin is dict and inner:
+        if not isinstance(value, dict):
+            raise ValueError("a mapping, as in {key: value}")
+        return {str(key): _as(inner[1], name, each) for key, each in value.items()}
+    if kind is str:
+        if not isinstance(value, str | int | float):
+            raise ValueError("text")
+        return str(value).lower() if isinstance(value, bool) else str(value)
+    if kind is bool:
+        return scalars.switch(value)
+    return _number(name, value, whole=kind is int) if kind in (int, float) else value
+
+
+def _number(name: str, value: Any, whole: bool) -> float:
+    last = name.rpartition("_")[2]
+    if last in ("ttl", "within", "seconds", "s", "ms"):
+        found = (scalars.whole_duration if whole else scalars.duration)(value, "ms" if last == "ms" else "s")
+    else:
+        text = str(value).removesuffix("%") if name == "percent" else value
+        found = scalars.whole(text) if whole else scalars.number(text)
+    if name in ABOVE_ZERO and found <= 0:
+        raise ValueError("more than 0")
+    if name in NOT_NEGATIVE and found < 0:
+        raise ValueError("0 or more")
+    return found
+
+
+def prepare(experiment: dict[str, Any], configuration: dict[str, Any], later: Collection[str] = ()) -> None:
+    """Convert an experiment's pauses, timeouts and arguments in place; PlatformError for a step that cannot succeed.
+
+    `later` are the names of secrets, and of settings that have no value yet.
+    """
+    secrets = [
+        name for group in (experiment.get("secrets") or {}).values() if isinstance(group, dict) for name in group
+    ]
+    later = {*later, *secrets} - set(configuration)
+    for step in _steps(experiment):
+        provider = step.get("provider") or {}
+        try:
+            for place, names in ((step.get("pauses") or {}, ("before", "after")), (step, TIMEOUT), (provider, TIMEOUT)):
+                times = {name: place[name] for name in names if isinstance(place.get(name), str | int | float)}
+                for name, value in _known(times, configuration, later).items():
+                    place[name] = _time(name, value)
+            if str(provider.get("module")).startswith(OURS):
+                _prepare_call(provider, configuration, later)
+        except PlatformError as error:
+            raise PlatformError(f"step {step.get('name')!r}: {error}") from None
+
+
+def _steps(experiment: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    yield from (experiment.get("steady-state-hypothesis") or {}).get("probes") or ()
+    yield from experiment.get("method") or ()
+    yield from experiment.get("rollbacks") or ()
+
+
+def _known(values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> dict[str, Any]:
+    """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
+    found: dict[str, Any] = {}
+    for name, value in values.items():
+        missing = [each for each in Template(str(value)).get_identifiers() if each not in configuration]
+        if unset := [each for each in missing if each not in later and f"${{{each}}}" in str(value)]:
+            raise PlatformError(
+                f"{name}: {unset[0]} has no value: add it to `configuration`, or use --var {unset[0]}=..."
+            )
+        if not missing:
+            found |= substitute({name: value}, configuration, None)
+    return found
+
+
+def _time(name: str, value: Any) -> float:
+    try:
+        return _number("within", value, whole=False)
+    except ValueError as wanted:
+        raise PlatformError(
+            f"{name if name == 'timeout' else f'the pause {name} it'} takes {wanted}, not {value!r}"
+        ) from None
+
+
+def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> None:
+    try:
+        function = getattr(importlib.import_module(provider["module"]), provider["func"])
+    except (ImportError, AttributeError):
+        return  # the toolkit's validation names it
+    passed = provider.get("arguments") or {}
+    found = converted(function, _known(passed, configuration, later))
+    passed.update({name: value for name, value in found.items() if isinstance(value, int | float)})
+    if why := _impossible(provider["func"].replace("_", "-"), found):
+        raise PlatformError(why)
+
+
+def _impossible(fault: str, passed: dict[str, Any]) -> str:
+    """Return why a call fails on every platform; empty if it may succeed. PlatformError for a value out of range."""
+    limited = {name: passed[name] for name in LIMITED if name in passed}
+    if limited and faults.needs(fault) in (Needs.PROCESSES, Needs.NAMESPACES):
+        faults.of(fault, None, **limited)
+    for name in [*passed.get("components", ()), *([passed["component"]] if "component" in passed else ())]:
+        if name not in components.KNOWN:
+            hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
+            return f"no component {name!r}{hint}"
+        if fault == "becomes-led" and not components.KNOWN[name].leading:
+            return f"{name} has no leader"
+    parts = selectors.PATTERN.fullmatch(victim := passed.get("victim", ""))
+    if not parts or not (kind := components.KNOWN.get(parts["component"])):
+        return ""
+    if parts["set"] and not (kind.has_sets and int(parts["set"])):
+        return f"{victim}: {'sets are counted from 1' if kind.has_sets else f'{kind.name} has no sets'}"
+    if parts["role"] == kind.leading and int(parts["count"] or 1) > 1 and (parts["set"] or not kind.has_sets):
+        return f"{victim}: there is only one {kind.leading}"
+    if fault == "switchover" and parts["role"] != kind.leading:
+        leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
+        return f"{victim} cannot hand over; choose from {leaders}"
+    return ""

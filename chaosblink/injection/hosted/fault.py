@@ -1,0 +1,176 @@
+"""What all faults on a host share: a timer on the victim's own host is armed first, and undoes each.
+
+A fault is dated by this machine's clock alone: it happens between the sending of its command and the answer.
+"""
+
+from __future__ import annotations
+
+import math
+import secrets
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from typing import Any, NamedTuple, TypeVar
+
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
+from chaosblink.faults.verbs import Span
+from chaosblink.injection import after_start
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.hosts import other_servers
+from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.platforms.hosts.shell import Failed, Shell, assigned
+from chaosblink.platforms.hosts.target import HostsTarget, server_of
+from chaosblink.platforms.selectors import resolve
+from chaosblink.waiting import Timeout, until
+
+PROOF_S = 30.0
+"""Seconds for an effect that needs traffic, such as a lost packet or a failed write."""
+UNDOING_S = 150.0
+"""The script waits for a minute, perhaps after the timer has done the same."""
+FAILED = "chaosblink-failed"
+T = TypeVar("T")
+
+
+class Hit(NamedTuple):
+    """The earliest and latest moment (ns) of the first effect on one victim, and the evidence."""
+
+    earliest: int
+    latest: int
+    proof: dict[str, Any]
+
+
+class HostedFault:
+    """A fault of containers, machines and processes. A plug-in's subclass needs only a `name` and a `script`.
+
+    A victim's `place` holds everything that undoing needs, even without the file.
+    """
+
+    needs = Needs.HOSTS
+    name: str
+    script = ""
+    """Shell text for the victim's host. It defines functions whose names end in the fault's, with `_` for `-`.
+
+    `inject_NAME` starts the fault, and `undo_NAME` ends it. `proof_NAME` prints evidence once there is an effect, and
+    `left_NAME` prints a line for each trace. `lacks_NAME` is optional, and prints what the host lacks for the fault.
+    """
+    builds_on = ""
+    """`kill`, `stop`, `pause` or `isolate`, if the servers must allow that for this fault."""
+    _suffix = ""
+    """Another ending of the functions' names, for faults that share a script."""
+
+    def __init__(self, target: HostsTarget) -> None:
+        self._target, self.ttl = target, 1.0
+
+    @classmethod
+    def refusal(cls, server: HostedServer) -> str:
+        """Return what a server or its host lacks for this fault; empty if nothing."""
+        lacks = f"lacks_{cls._ending()}"
+        what = cls.script and server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
+        return what and f"{cls.name} of {server.name} needs {what}"
+
+    @classmethod
+    def _ending(cls) -> str:
+        return cls._suffix or cls.name.replace("-", "_")
+
+    def variables(self) -> dict[str, object]:
+        """Return the variables that the script needs, such as the fault's arguments."""
+        return {}
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        return [self.victim(instance) for instance in resolve(self._target, selector, seed)]
+
+    def victim(self, instance: Instance) -> Victim:
+        """Return an instance's current life; FaultError if it is down."""
+        server = self._target.server(instance)
+        if (life := server.lifetime()) is None:
+            raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
+        if why := other_servers.refusal(self._target, instance.name, self.builds_on or self.name) or self.refusal(
+            server
+        ):
+            raise FaultError(why)
+        place = {"component": instance.component, "server": server.name, "entry": server.entry}
+        return Victim(instance.name, life.pid, life.started, {}, place | {"token": secrets.token_hex(4)})
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Arm every timer, then hit all victims at the same time."""
+        with ExitStack() as connections:
+            shells = for_each(victims, lambda victim: self._armed(victim, connections))
+            ready = dict(zip((victim.instance for victim in victims), shells, strict=True))
+            asked = time.monotonic_ns()
+            hits = for_each(victims, lambda victim: self._hit(victim, ready[victim.instance]))
+        t0 = min(hit.earliest for hit in hits)
+        proof = {
+            "asked": asked,
+            "signalled": t0,
+            "victims": [victim.life | hit.proof for victim, hit in zip(victims, hits, strict=True)],
+            "bracket": bracket(t0, max(hit.latest for hit in hits)),
+            "agents": sorted({str(server_behind(victim).host) for victim in victims}),
+        }
+        return Effect(self.name, victims, t0, proof)
+
+    def revert(self, effect: Effect) -> None:
+        """Do what the timer would do, and end it."""
+        for_each(effect.victims, self._undo)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        said = for_each(victims, lambda victim: self._run(victim, "left"))
+        return [
+            f"{one.instance}: {line}" for one, text in zip(victims, said, strict=True) for line in text.splitlines()
+        ]
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
+        """Do what takes time before the fault."""
+        shell.run("aim")
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        return proven_by_script(self._target, victim, shell, self._ending())
+
+    def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
+        server, own = server_behind(victim), self._definitions(victim)
+        shell = connections.enter_context(server.connect())
+        shell.run(f'{own}{assigned(everything=server.functions() + own)}arm {math.ceil(self.ttl)} "$everything"')
+        self._prepare(victim, shell)
+        return shell
+
+    def _undo(self, victim: Victim) -> None:
+        self._run(victim, "undo", UNDOING_S)
+
+    def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
+        """Run a command of the undo. Its answer may quote a server's output, and so a secret."""
+        shell = server_behind(victim).shell
+        said = shell.run(f"{self._definitions(victim)}{command} || echo {FAILED}", within)
+        lines = [after_start.discreet(line, self._target) for line in said.removesuffix(FAILED).splitlines()]
+        if said.endswith(FAILED):
+            raise Failed(f"{shell.host}: {'; '.join(lines[-3:]) or f'{command} has failed'}")
+        return "\n".join(lines)
+
+    def _definitions(self, victim: Victim) -> str:
+        own = {"token": victim.place["token"], "fault": self._ending()}
+        return f"{assigned(**self.variables() | own)}{self.script}\n"
+
+
+def proven_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> Hit:
+    """Call a script's `inject_` function, and wait until its `proof_` function prints evidence."""
+    sent, shown = timed(shell, f"inject_{ending}").earliest, f"it has an effect on {victim.instance}"
+    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, shown, every=0.1)
+    return Hit(sent, time.monotonic_ns(), {"evidence": after_start.discreet(evidence, target)})
+
+
+def server_behind(victim: Victim) -> HostedServer:
+    return server_of(victim.place["server"], victim.place["entry"])
+
+
+def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
+    try:
+        with ThreadPoolExecutor(len(victims) or 1) as pool:
+            return list(pool.map(act, victims))
+    except (PlatformError, Timeout) as error:
+        raise FaultError(str(error)) from None
+
+
+def timed(shell: Shell, command: str, within: float = 60.0) -> Span:
+    sent = time.monotonic_ns()
+    shell.run(command, within)
+    return Span(sent, time.monotonic_ns())

@@ -1,0 +1,64 @@
+"""Makes a server that rarely writes notice the start and the end of a full disk. This needs the run's accounts."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.disk import Disk
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import Target
+from chaosblink.recording import traits
+from chaosblink.waiting import Timeout, until
+
+EVERY_S = 0.5
+NOTICES_S = 15.0
+"""Seconds for which a server is still prompted after the undo."""
+
+
+def refusal(target: Any, fault: str, names: Collection[str]) -> str:
+    """Return why a fault cannot affect one of these servers; empty if it can, or if the servers do not say."""
+    with suppress(PlatformError, OSError):
+        for name, disk in _disks(target, fault, names).items():
+            if lacking := disk.lacks():
+                return f"{fault} of {name} needs {lacking}"
+    return ""
+
+
+@contextmanager
+def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> Iterator[None]:
+    """Keep prompting the servers while a fault is injected or undone. A server that cannot be asked is left out."""
+    if not (disks := _disks(target, fault, names)):
+        yield
+        return
+    over = threading.Event()
+
+    def have_noticed() -> bool:
+        with suppress(PlatformError, OSError):
+            return False not in [disk.prompt(is_full) for disk in disks.values()]
+        return True
+
+    def keep_prompting() -> None:
+        while not over.wait(EVERY_S):
+            have_noticed()
+
+    (thread := threading.Thread(target=keep_prompting, daemon=True)).start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+    if not is_full:
+        with suppress(Timeout):
+            until(have_noticed, NOTICES_S, "the servers write again", every=EVERY_S)
+
+
+def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
+    with suppress(PlatformError, OSError):
+        if traits.of(fault).disk == "full" and isinstance(target, Target):  # an agent has no accounts
+            servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
+            return {each.name: server.disk(server, each) for each, server in servers.items()}
+    return {}

@@ -1,0 +1,97 @@
+"""Measures a failure as a time, for promises whose own figure makes a poor ceiling.
+
+The number of lost writes grows with the load, and the number of slow clients does not say how slow they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import inf
+from typing import Any
+
+from chaosblink.judgement.checkers import checker, durability, service, transfers
+from chaosblink.judgement.checkers.finding import Finding, milliseconds
+from chaosblink.judgement.checkers.readiness import vanished
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import last_window
+from chaosblink.judgement.promises import Promise
+from chaosblink.recording.recorded_run import read_object
+
+HARM = "harm"
+"""The key of a verdict's `measured` that holds its worst `Harm`."""
+SPOILT_BY_LOSS = (transfers.check, transfers.reads_in_order)
+"""The checkers that object whenever writes are lost. With `may_lose`, their promises are not made."""
+
+
+@dataclass(frozen=True, slots=True)
+class Harm:
+    """How bad one failure was."""
+
+    ms: float | None = None
+    """How far from the fault writes were lost, or how slow clients stayed; None if no time describes the failure."""
+    total_loss: bool = False
+    """A server lost most of its data, or most of our writes from before the fault."""
+    may_lose: str = ""
+    """The store whose `may_lose` could accept the loss."""
+
+
+def measure(recorded: Round, promise: Promise, found: Finding) -> Harm | None:
+    """Return the harm of a finding; None if there is none, or if the finding's own figure measures it."""
+    judge = checker(promise.checker)
+    if found.verdict not in ("fail", "not timed") or recorded.t0 is None:
+        return None
+    if judge in (durability.check, durability.bounded_loss):
+        return _loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
+    if judge in SPOILT_BY_LOSS:
+        return Harm(_loss(recorded, "under-fault", {}).ms)
+    if judge is service.normal_service:
+        return Harm(_latency(recorded))
+    return None
+
+
+def worst(harms: Sequence[Harm | None]) -> dict[str, Any]:
+    """Return what a verdict's `measured` says about the rounds that did not keep the promise."""
+    if not any(harms):
+        return {}
+    found = [each or Harm() for each in harms]
+    ms, stores = max(inf if each.ms is None else each.ms for each in found), {each.may_lose for each in found}
+    return {
+        HARM: {
+            "ms": None if ms == inf else ms,
+            "total_loss": any(each.total_loss for each in found),
+            "may_lose": stores.pop() if len(stores) == 1 else "",
+        }
+    }
+
+
+def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
+    damaged = [copy for copy in durability._copies(recorded, recorded.stores(stores)) if copy.lost]
+    if any(durability._is_total(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
+        return Harm(total_loss=True)
+    around = durability.bounded_loss(recorded, inf, stores, copies, "around")
+    if not damaged or around.verdict != "pass":
+        return Harm()
+    # After a default kill, `may_lose` accepts only what was acknowledged before it.
+    is_default = "default" in read_object(recorded.folder / "experiment.json", {}).get("tags", ())
+    fits = (
+        not is_default
+        or stores != "under-fault"
+        or durability.bounded_loss(recorded, inf, stores, copies, "before").verdict == "pass"
+    )
+    return Harm(around.measured, may_lose=(recorded.led if stores == "under-fault" else stores) if fits else "")
+
+
+def _latency(recorded: Round) -> float | None:
+    """Return the highest 90th percentile (ms) of the clients that stayed slow; None if errors broke the promise."""
+    if service.normal_service(recorded, 0, margin=inf).verdict != "pass":
+        return None
+    clients, begun = recorded.clients.values(), service.fault_begun(recorded)
+    calm = service.calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
+    percentiles = []
+    for client in (each for each in clients if service.abnormal(each, begun, calm)):
+        since = last_window(client.operations)[0].start
+        for operations in client.by_request().values():
+            if took := sorted(op.end - op.start for op in service._latest(operations, since, calm)):
+                percentiles.append(milliseconds(service._quantile(took, 0.9)))
+    return max(percentiles, default=None)

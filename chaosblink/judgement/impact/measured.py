@@ -1,0 +1,245 @@
+"""Measures one round: the outage of each path, the losses of each store, and how its users were served."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import KW_ONLY, dataclass, field, replace
+from typing import Any, NamedTuple
+
+from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation, store_of
+from chaosblink.judgement.checkers import maintenance
+from chaosblink.judgement.checkers.clients import gathered
+from chaosblink.judgement.checkers.coverage import _lateness
+from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, durability
+from chaosblink.judgement.checkers.failover import only_restarted
+from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
+from chaosblink.judgement.checkers.logins import Logins, logins
+from chaosblink.judgement.checkers.outage import Outage, outage_of
+from chaosblink.judgement.checkers.rounds import LOAD, Round
+from chaosblink.judgement.checkers.stock_writes import not_looked_for
+from chaosblink.judgement.impact.served import LockedOut, Served, locked_out, people, served
+from chaosblink.judgement.impact.stages import Blame, blame, has_leader
+from chaosblink.judgement.machine import Machine, measured
+from chaosblink.recording.recorded_run import read_object
+
+KindsOfWrites = Callable[[Round], tuple[dict[str, Tally], bool]]
+"""A product's `Server.kinds_of_writes`."""
+
+
+@dataclass(frozen=True, slots=True)
+class PathFigures:
+    """One path in one round; `outage` is None without t0, `focus` means the store under fault or the logins."""
+
+    path: str
+    focus: bool
+    interval_ms: float | None
+    total: int
+    acknowledged: int
+    failed: int
+    unknown: int
+    outage: Outage | None
+    writes: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class StoreFigures:
+    """One store after recovery: the most any server lacks or has too much; None if no leader was read fully."""
+
+    store: str
+    acknowledged: int
+    lost: int | None
+    phantom: int | None
+    duplicate: int | None
+    why: str = ""
+    lost_directly: int = 0
+    """How many of the lost writes were those of our direct writer."""
+
+
+class Total(NamedTuple):
+    """The sum of several `StoreFigures`. A store that was not read adds only to `acknowledged`."""
+
+    acknowledged: int
+    lost: int
+    phantom: int
+    duplicate: int
+
+
+def total(stores: Collection[StoreFigures]) -> Total:
+    """Add up stores, or the rounds of one store."""
+    return Total(*(sum(getattr(each, name) or 0 for each in stores) for name in Total._fields))
+
+
+@dataclass(frozen=True)
+class Measured:
+    """The figures of one round. In `recorded`, each client begins with its first success."""
+
+    recorded: Round
+    journal: dict[str, Any]
+    """The Chaos Toolkit's journal.json."""
+    missing: list[str]
+    """Which files cannot be used."""
+    paths: list[PathFigures]
+    stores: list[StoreFigures]
+    blame: Blame | None
+    logins: Logins | None
+    redundant_ms: float | None
+    errors: list[tuple[str, str, str, int]]
+    """Path, outcome, reason and count, the most frequent first."""
+    disturbed: str
+    residue: list[str]
+    machine: Machine | None = None
+    only_restarted: bool = False
+    _: KW_ONLY
+    kinds_of_writes: dict[str, Tally] = field(default_factory=dict)
+    only_confirmed: bool = False
+    """Whether the promises cover only the writes that a replica confirmed."""
+    served: Served = field(default_factory=Served)
+    overlaps: list[TwoLeaders] = field(default_factory=list)
+    people: Counter[str] = field(default_factory=Counter)
+    """Locust's arriving people, by what became of them."""
+    libraries: dict[str, float] = field(default_factory=dict)
+    """The ms without service of each stock client."""
+    locked_out: LockedOut = field(default_factory=LockedOut)
+    sent: dict[str, float] = field(default_factory=dict)
+    """The requests a second that each source of load really sent."""
+    not_looked_for: Counter[str] = field(default_factory=Counter)
+    """The acknowledged writes that `stores` does not cover, by their client's path."""
+
+    def worst_ms(self) -> float:
+        """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
+        outages = [one.outage for one in self.paths if one.focus and one.outage]
+        return max((float("inf") if found.whole_ms is None else found.whole_ms for found in outages), default=-1.0)
+
+
+def has_a_store(rounds: Sequence[Measured]) -> bool:
+    """Return whether we wrote to a store ourselves. Its figures then stand apart from those of the application."""
+    return any(not each.store.startswith(OWN_PATH) for one in rounds for each in one.stores)
+
+
+def sent(recorded: Round) -> dict[str, float]:
+    """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
+    found: dict[str, float] = {}
+    for path, client in recorded.clients.items():
+        source = "to your paths" if path.startswith(OWN_PATH) else ""
+        source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
+        starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
+        if source and starts and starts[-1] > starts[0]:
+            found[source] = found.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+    return found
+
+
+def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> Measured:
+    """Return the figures of a round that is `readable`. Without a t0, it has none about the time after the fault."""
+    shown, load = since_first_success(recorded), recorded.clients.get(LOCUST)
+    paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
+    operations = [*shown.operations, *(load.operations if load else ())]
+    errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
+    redundant_ms, (kinds_of_writes, only_confirmed) = recorded.settings.get("redundant_ms"), kinds(recorded)
+    found = Measured(
+        recorded=shown,
+        journal=journal,
+        missing=missing,
+        paths=sorted(paths, key=lambda one: (not one.focus, one.path == "login", one.path)),
+        stores=_stores(recorded),
+        blame=None,
+        logins=None,
+        redundant_ms=float(redundant_ms) if isinstance(redundant_ms, int | float) else None,
+        errors=[(*kind, count) for kind, count in errors.most_common()],
+        disturbed=_lateness(recorded),
+        residue=[str(one) for one in recorded.settings.get("residue") or []],
+        kinds_of_writes=kinds_of_writes,
+        only_confirmed=only_confirmed,
+        overlaps=two_leaders(recorded),
+        sent=sent(recorded),
+        not_looked_for=not_looked_for(recorded.applications),
+    )
+    if (t0 := recorded.t0) is None:
+        return found
+    up = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
+    libraries = {op.path for op in recorded.applications} & recorded.clients.keys()
+    is_maintenance = maintenance.facts(recorded)  # which has no single failover
+    return replace(
+        found,
+        blame=None if is_maintenance else blame(recorded, None if up is None else (up - t0) / 1e6),
+        logins=logins(recorded),
+        machine=measured(recorded),
+        only_restarted=has_leader(recorded) and only_restarted(recorded),
+        served=served(recorded),
+        people=people(recorded),
+        libraries={path: outage_of(recorded.clients[path], t0).whole_at_least_ms for path in libraries},
+        locked_out=locked_out(recorded),
+    )
+
+
+def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
+    """Return the round without a damaged load, its journal, and which files cannot be used."""
+    problems = dict(recorded.problems)
+    if recorded.load is None and recorded.with_logins:
+        problems[LOAD] = f"{LOAD} is missing"
+    try:
+        recorded.clients.get(LOCUST)
+    except (KeyError, TypeError) as error:
+        problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
+        recorded = replace(recorded, load=None)
+    journal = read_object(recorded.folder / "journal.json", problems) if recorded.settings.get("toolkit", True) else {}
+    missing = list(problems.values())
+    if not recorded.folder.is_dir():
+        missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
+    return recorded, journal, missing
+
+
+def since_first_success(recorded: Round) -> Round:
+    """Return the round with its operations as they are judged, so that one that was too slow is no success.
+
+    What a client did before it had signed in or made its table is left out: it says nothing about the platform.
+    """
+    clients = gathered(recorded.settings.get("paths", {}), recorded.operations, (), ())
+    shown: list[Operation] = []
+    for client in clients.values():
+        good = (one.start for one in client.operations if one.outcome == "ok" and one.start < (recorded.t0 or 0))
+        first = next(good, 0)
+        shown += [one for one in client.operations if one.start >= first]
+    return replace(recorded, operations=shown)
+
+
+def _path(recorded: Round, path: str, operations: list[Operation]) -> PathFigures:
+    settings = recorded.settings.get("paths", {}).get(path, {})
+    counts = Counter(operation.outcome for operation in operations)
+    interval = settings.get("interval_ms")
+    return PathFigures(
+        path,
+        bool(settings.get("focus", store_of(path) in (recorded.store, "login"))),
+        float(interval) if isinstance(interval, int | float) else None,
+        len(operations),
+        counts["ok"],
+        counts["fail"],
+        counts["unknown"],
+        None if recorded.t0 is None else outage_of(recorded.clients[path], recorded.t0),
+        any(operation.writes for operation in operations),
+    )
+
+
+def _stores(recorded: Round) -> list[StoreFigures]:
+    written = {store_of(one.path) for one in recorded.operations if one.writes and "/" in one.path}
+    stores = written | {read.store for read in recorded.final_reads}
+    writes: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
+    for one in recorded.written:
+        writes.get(store_of(one.path), []).append(one)
+    return [_store(recorded, store, mine) for store, mine in writes.items()]
+
+
+def _store(recorded: Round, store: str, mine: list[Operation]) -> StoreFigures:
+    acknowledged = sum(one.outcome == "ok" for one in mine)
+    reads = [read for read in recorded.final_reads if read.store == store]
+    copies = durability(mine, reads, store)
+    if not any(copy.role in LEADERS for copy in copies):
+        reasons = [read.why or "incomplete" for read in reads if not read.complete]
+        return StoreFigures(store, acknowledged, None, None, None, "; ".join(reasons) or "no final read of a leader")
+    counts = [
+        (len(copy.lost + copy.lost_plain), len(copy.phantoms + copy.unwritten), len(copy.duplicates)) for copy in copies
+    ]
+    lost, phantom, duplicate = (max(column) for column in zip(*counts, strict=True))
+    wrong = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
+    directly = max(copy.ways.get(DIRECTLY, 0) for copy in copies)
+    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(wrong), directly)

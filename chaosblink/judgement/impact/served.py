@@ -1,0 +1,102 @@
+"""Measures how a round's clients and people were served before, during and after its fault."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+from chaosblink.history import LOCUST, OWN_LOAD, Arrival
+from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
+from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers.logins import Logins, logins
+from chaosblink.judgement.checkers.outage import Outage, outage_of
+from chaosblink.judgement.checkers.people import _FATES, _down
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.service import Phase, _abnormal, calm_since, fault_begun, phases, still_failing
+from chaosblink.judgement.checkers.unaided import waited_for_undo
+from chaosblink.judgement.fault_traits import traits_of
+
+SLOW, FAILING = "stayed slow", "kept failing"
+DELAYED = "delayed"
+
+
+@dataclass(frozen=True, slots=True)
+class Served:
+    """One round. `worse` has SLOW or FAILING for each client that did not return to normal service."""
+
+    users: dict[str, dict[str, Phase]] = field(default_factory=dict)
+    locust: Logins | None = None
+    worse: dict[str, str] = field(default_factory=dict)
+    aided: list[str] = field(default_factory=list)
+    """The clients whose service returned only after we undid the fault."""
+    needs_victims: bool = False
+    """Whether the fault hit most of the store's servers, so that writes had to wait for one of them."""
+    login_outages: list[Outage] = field(default_factory=list)
+    """The outages of the login prober and of Locust."""
+    slowest_login_ms: float | None = None
+    """The longest that a person waited from the fault on, with all retries, to get in or to give up."""
+
+
+def served(recorded: Round) -> Served:
+    """Return how a round's clients were served; nothing if its fault was not recorded."""
+    if recorded.t0 is None:
+        return Served()
+    clients, begun = recorded.clients.values(), fault_begun(recorded)
+    calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
+    worse = {each.path: fact.what for each in clients if (fact := _abnormal(each, begun, calm))}
+    return Served(
+        {path: found for path in (LOGIN, LOCUST, OWN_LOAD) if (found := phases(recorded, path))},
+        logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
+        dict.fromkeys(still_failing(recorded), FAILING)
+        | {path: SLOW if what is What.STAYED_SLOW else FAILING for path, what in worse.items()},
+        [each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
+        _hit_a_majority(recorded),
+        [outage_of(each, recorded.t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
+        _slowest_login_ms(recorded),
+    )
+
+
+def _slowest_login_ms(recorded: Round) -> float | None:
+    spans = [(op.start, op.end) for op in recorded.on(LOGIN)]
+    spans += [(each.due, each.end) for each in recorded.arrivals if each.outcome in ("in", "gave up")]
+    return max((milliseconds(end - start) for start, end in spans if end > recorded.hit_at), default=None)
+
+
+def _hit_a_majority(recorded: Round) -> bool:
+    servers = {read.instance for read in recorded.final_reads if read.store == recorded.store}
+    hit = {
+        name
+        for bite in recorded.faults("bitten")
+        if traits_of(bite).removes == "server"
+        for name in bite.data["victims"]
+    }
+    return 2 * len(servers & hit) > len(servers)
+
+
+def people(recorded: Round) -> Counter[str]:
+    """Count a round's people by outcome, from its fault on. The time before it also belongs to the previous round."""
+    return Counter(_outcome(each) for each in recorded.arrivals if each.end > recorded.hit_at)
+
+
+@dataclass(frozen=True, slots=True)
+class LockedOut:
+    """The visits (due, end) of the people who never got in, before and after a round's fault."""
+
+    before: frozenset[tuple[int, int]] = frozenset()
+    after: frozenset[tuple[int, int]] = frozenset()
+    down_ms: float = 0.0
+    """For how long an outage of logins excused them."""
+
+
+def locked_out(recorded: Round) -> LockedOut:
+    """Return the people of a round who never got in."""
+    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in _FATES)
+    after = frozenset(visit for visit in visits if visit[1] > recorded.hit_at)
+    return LockedOut(visits - after, after, sum(end - start for start, end in _down(recorded)) / 1e6 if after else 0)
+
+
+def _outcome(person: Arrival) -> str:
+    waited = person.tries > 1 or person.end - person.due > REQUEST_LIMIT_MS * 1e6
+    return DELAYED if person.outcome == "in" and waited else person.outcome

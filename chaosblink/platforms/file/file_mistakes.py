@@ -1,0 +1,143 @@
+"""Finds the mistakes in a platform file that its schema misses or would explain badly."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from collections.abc import Iterator
+from typing import Any
+
+from chaosblink import components
+from chaosblink.conformance.live import RULES_OFF, rules_of
+from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
+from chaosblink.platforms.file import path_keys, server_keys
+from chaosblink.platforms.file.file_parts import Part, Parts, own_ports
+from chaosblink.platforms.file.file_schema import ACCOUNT, LOCUSTFILE, NOT_SERVERS, PATHS
+from chaosblink.platforms.file.method_settings import Description
+from chaosblink.platforms.file.place_keys import (
+    _AFTER_START_INPUT,
+    AFTER_START,
+    CLUSTER,
+    CONTAINERS,
+    FAILOVER,
+    MACHINES,
+    PLACES,
+    PROCESSES,
+    SOURCE,
+)
+from chaosblink.system import plugins, schemas
+from chaosblink.system.environment import DESCRIPTION
+from chaosblink.system.text_files import FileError
+
+
+def strangers(content: dict[str, Any]) -> Iterator[str]:
+    """Yield a line for each entry of servers that no installed package knows, unless its name is only misspelt."""
+    known = [*components.describable(), *NOT_SERVERS]
+    for name in (each for each in content if each not in known and not schemas.did_you_mean(each, known)):
+        if {*PLACES, "selector"} & content[name].keys():
+            step = "install the package of that store beside chaosblink, as with `uv tool install --with`"
+            yield f"there is no {name}, only {', '.join(components.describable())}; {step} (docs/extending.md)"
+
+
+def nested(content: dict[str, Any]) -> Iterator[str]:
+    """Yield a line for each list or mapping where text belongs, without quoting a possible secret."""
+    for kind in (name for name in content if name not in NOT_SERVERS):
+        for key, value in content[kind].items():
+            if key == ACCOUNT and not all_sources(value):  # the schema's message would show a password
+                yield f"{kind}.{ACCOUNT}: each value takes {SOURCE['description']}, as in {{password: env:PGPASSWORD}}"
+            if isinstance(value, dict | list) and key not in ("keys", ACCOUNT, "pid_file", "port", *PLACES):
+                yield f"{kind}.{key}: it takes one line of text, no list or mapping"
+
+
+def all_sources(account: Any) -> bool:
+    """Return whether each value of an account says where a secret is, and is not one itself."""
+    return isinstance(account, dict) and all(re.search(SOURCE["pattern"], str(each)) for each in account.values())
+
+
+def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
+    """Yield a line for each key that does not fit the others."""
+    try:
+        Description(parts.content)
+    except FileError as error:
+        yield str(error)
+    yield from server_keys.contradictions(parts.content)
+    if not parts.in_cluster and any(part.place == CLUSTER for part in parts.values()):
+        yield "it has servers in a cluster and outside; write a file for each"
+    if parts.managed and any(part.place != ENDPOINT for part in parts.values()):
+        yield "it has managed services and other servers; write a file for each"
+    for kind, part in parts.items():
+        if part.place == ENDPOINT and kind not in plugins.installed("stores"):
+            yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
+        if part.place in (MACHINES, PROCESSES) and not only_read:
+            yield from _unmanaged(part)
+        if "," in part.service and not part.entry.has_data:
+            yield f"{kind}.service: only a store takes a list; name one host"
+        if "," in part.service and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
+            yield f"{kind}.{ENDPOINT}: name one host, the one for writes"
+        for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
+            yield f"{kind}.port: {stranger} is not one of its {part.place}"
+        for address in (*part.service.split(","), *part.servers.values()) if part.place != CLUSTER else ():
+            if address and int(address.rpartition(":")[2]) > 65535:
+                yield f"{kind}: {address}: a port is at most 65535"
+        if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
+            yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
+        from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
+        if from_container and part.place != CONTAINERS:
+            yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
+        if not all(secret for secret, _ in part.sources.values()):
+            yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
+        if _AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
+            yield f"{kind}.keys.{_AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
+        for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
+            try:
+                shlex.split(part.written.get(key, ""))
+            except ValueError:
+                yield f"{kind}.{key}: close its quotes"
+        yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
+        yield from _unknown_libraries(part)
+        if (owner := part.entry.account_of) and owner not in parts:
+            yield f"{kind}: it uses the account of {owner}, so describe that too"
+    yield from _unknown_rules(parts)
+    yield from path_keys.mistakes(parts.paths, parts.namespaces)
+    for name in parts.paths:
+        if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
+            yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
+
+
+def _chart_rules() -> list[str]:
+    from chaosblink.conformance.charts.reading import every_rule  # few files name one of these
+
+    return [rule.name for rule in every_rule()]
+
+
+def _unknown_rules(parts: Parts) -> Iterator[str]:
+    if RULES_OFF not in parts.content or DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
+        return
+    known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
+    named = (str(key).partition("/")[0] for key in parts.content[RULES_OFF])  # a setting's name may follow
+    for name in (each for each in named if each not in known and each not in _chart_rules()):
+        hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
+        yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
+
+
+def _unknown_libraries(part: Part) -> Iterator[str]:
+    if (named := part.written.get(LIBRARIES, NO_LIBRARY)) == NO_LIBRARY:
+        return
+    clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
+    known = dict.fromkeys(each.partition("+")[0] for each in clients)
+    for name in (each for each in named.split(",") if each not in map(str.lower, known)):
+        step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
+        yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
+
+
+def _unmanaged(part: Part) -> Iterator[str]:
+    """Yield what an entry lacks to find and to start its servers."""
+    commands = [key for key in ("pid_file", "start", "stop") if key in part.written]
+    if "unit" in part.written and commands:
+        yield f"{part.kind}.{commands[0]} is not used with a unit; remove one of them"
+    if "unit" not in part.written and not {"pid_file", "start"} <= {*commands}:
+        yield f"{part.kind}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
+    has_placeholder = "{name}" in str(part.written.get("unit", part.written.get("pid_file")))
+    if part.place == PROCESSES and len(part.servers) > 1 and not has_placeholder:
+        yield f"{part.kind}: write {{name}} in its unit or pid_file, where the servers differ"

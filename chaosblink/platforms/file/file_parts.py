@@ -1,0 +1,168 @@
+"""The entries of a platform file that has been read, and the services that they describe."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.entry import Entry, Values
+from chaosblink.components.other_servers import is_other
+from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, Service, Services, entrances
+from chaosblink.platforms.file import server_keys
+from chaosblink.platforms.file.file_schema import LOCUSTFILE, NOT_SERVERS, PATHS
+from chaosblink.platforms.file.place_keys import AFTER_START, CLUSTER, _files_in_pod, place_of
+from chaosblink.system import redaction
+from chaosblink.system.state import write_private
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """One entry of the file, with defaults; `written` has only the keys that the file has."""
+
+    kind: str
+    namespace: str = ""
+    selector: str = ""
+    port: int = 0
+    service: str = ""
+    secret: str = ""
+    container: str = ""
+    back_within: str = "30s"
+    redundant_within: str = "120s"
+    written: dict[str, Any] = field(default_factory=dict)
+    keys: dict[str, str] = field(default_factory=dict)
+    may_lose: str = ""
+    hand_over: str = ""
+    log: str | bool = True
+
+    @property
+    def entry(self) -> type[Entry]:
+        """What its product declares."""
+        return components.entry_of(self.kind)
+
+    @property
+    def is_client(self) -> bool | None:
+        """Whether its servers are proxies or applications, as a pooler's are; None if the file leaves that open."""
+        if server_keys.CLIENT in self.written:
+            return bool(self.written[server_keys.CLIENT] == "yes")
+        return None if is_other(self.kind) else bool(self.entry.account_of)
+
+    @property
+    def endpoints(self) -> dict[str, str]:
+        """The product's own settings that name a host and a port."""
+        named = [key for key, setting in self.entry.settings.items() if setting.is_endpoint]
+        return {key: self.written[key] for key in named if key in self.written}
+
+    def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
+        """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
+        settings, secrets = self.entry.for_clients(values, host)
+        passed = ("hand_over", AFTER_START, ENDPOINT, LIBRARIES, *FACTS)
+        settings |= {key: self.written[key] for key in passed if key in self.written}
+        settings |= {LISTED: "yes"} if "," in self.service else {}
+        files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
+        for name, file in files.items():
+            write_private(file, secrets[name].encode())
+        return Service(*entrance, settings, {name: str(file) for name, file in files.items()})
+
+    @property
+    def place(self) -> str:
+        """Where the servers run; the keys of a place outside a cluster are read from the entry as it was written."""
+        return place_of(self.written)
+
+    @property
+    def servers(self) -> dict[str, str]:
+        """Outside a cluster, each server's name with the address that the file gives for it, or with none."""
+        if self.place == ENDPOINT:
+            return {f"{self.kind}-{ENDPOINT}": self.service}
+        named = self.written.get(self.place, {})
+        return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
+
+    @property
+    def names(self) -> list[str]:
+        """The names by which a run's records refer to its servers and their data."""
+        settings = (str(self.written.get(key, "")) for key in self.entry.settings)
+        places = [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector]
+        return [f"{self.kind}-1", *places, *settings]  # a store's paths begin with its first set
+
+    @property
+    def entrances(self) -> list[tuple[str, int]]:
+        """Outside a cluster, each host of `service` with its port."""
+        return entrances(self.service)
+
+    def port_of(self, server: str) -> int:
+        """Return the port on which one of the servers listens."""
+        return int(own_ports(self.written).get(server, self.port))
+
+    @property
+    def sources(self) -> dict[str, tuple[str, str]]:
+        """The Secret and key of each value in `keys` that is no file."""
+        files = _files_in_pod(self.written)
+        split = {name: source.rpartition("/") for name, source in self.keys.items() if name not in files}
+        return {name: (secret or self.secret, key) for name, (secret, _, key) in split.items()}
+
+    @property
+    def secrets(self) -> list[str]:
+        """Every Secret that the entry names."""
+        return list(dict.fromkeys(filter(None, (self.secret, *(secret for secret, _ in self.sources.values())))))
+
+    @property
+    def service_name(self) -> str:
+        return self.service.partition(":")[0]
+
+
+class Parts(dict[str, Part]):
+    """A file's servers by kind, and what it says about the user's own application."""
+
+    def __init__(self, content: dict[str, Any]) -> None:
+        self.content = content
+        self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
+        self.locustfile: str = content.get(LOCUSTFILE, "")
+        for kind in (name for name in content if name not in NOT_SERVERS):
+            known = {key: value for key, value in content[kind].items() if key in Part.__dataclass_fields__}
+            usual = {"port": components.KNOWN[kind].port, "service": content[kind].get(ENDPOINT, "")}
+            if isinstance(known.get("port"), dict):
+                del known["port"]
+            self[kind] = Part(kind, **usual | known, written=content[kind])
+        for kind, entry in server_keys.entries(content).items():
+            known = {key: value for key, value in entry.items() if key in Part.__dataclass_fields__}
+            self[kind] = Part(kind, **known, written=entry)
+        redaction.learn_values(content)
+        redaction.keep_names(name for part in self.values() for name in part.names)
+
+    @property
+    def in_cluster(self) -> bool:
+        """Whether the servers are pods. A file has all of them in a cluster, or none."""
+        return all(part.place == CLUSTER for part in self.values())
+
+    @property
+    def namespaces(self) -> list[str]:
+        """The namespaces of the servers, in the file's order; empty outside a cluster."""
+        return list(dict.fromkeys(part.namespace for part in self.values() if part.namespace))
+
+    @property
+    def managed(self) -> bool:
+        """Whether it describes managed services. A file has only those, or none."""
+        return any(part.place == ENDPOINT for part in self.values())
+
+
+def own_ports(entry: dict[str, Any]) -> dict[str, int]:
+    """Return the servers that have a port of their own."""
+    return entry["port"] if isinstance(entry.get("port"), dict) else {}
+
+
+def with_shared_accounts(services: Services) -> Services:
+    """Give each product without an account of its own that of the product behind it."""
+    owners = {kind: components.entry_of(kind).account_of for kind in services}
+    return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
+
+
+def environment(services: Services) -> dict[str, str]:
+    """Return the variables that every process of a run needs for the clients of these services."""
+    needed = [components.KNOWN[kind].entry.environment(services[kind]) for kind in services if kind in components.KNOWN]
+    return {name: value for variables in needed for name, value in variables.items()}
+
+
+def seconds(bound: str) -> int:
+    """Convert `30s` to 30."""
+    return int(bound.removesuffix("s"))

@@ -1,0 +1,135 @@
+"""What a platform's description says about its experiments: bounds, how long faults last, what must recover."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
+from chaosblink.platforms.file.place_keys import mapping
+from chaosblink.system import scalars
+from chaosblink.system.schemas import Schema, did_you_mean
+from chaosblink.system.text_files import FileError
+
+EXPERIMENTS = "experiments"
+"""The key of a platform file whose entries hold settings for the experiments that match a name or pattern."""
+BOUNDS = ("back_within", "redundant_within", "may_lose")
+LONGEST_S = 999
+BOUNDS_HELD = 2
+"""A bound has clearly passed when a leader's fault has lasted this many times as long."""
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The settings of one experiment on one platform. Times are in seconds."""
+
+    back_within: int = 30
+    redundant_within: int = 120
+    may_lose: int = 0
+    hold_for: int = 0
+    """How long a fault lasts. A leader's fault lasts at least that long, and then until the clients are served."""
+    ttl: int = 0
+    """When a fault is undone even if the run has died; 0 derives it from the method."""
+    restarts_at_once: bool = False
+    """Whether a killed server is left to its supervisor, instead of being held down."""
+    redis_wait: bool = False
+    """Whether writers have each write confirmed by a replica."""
+    victim: str = ""
+    """Another selector than that of the experiment's role."""
+    redundant_with: tuple[str, ...] = ()
+    """Further components that must be redundant before and after the fault."""
+    cluster_probes: tuple[dict[str, Any], ...] = ()
+    """Further probes of the steady state, for experiments that need a cluster."""
+    configuration: Mapping[str, Any] = field(default_factory=dict)
+    """Other values for the `configuration` of a method."""
+    total_outage: int = 0
+    """The limit on the sum of a watched maintenance's interruptions; 0 for none."""
+
+
+def _seconds(value: Any) -> int:
+    if not 0 < (found := scalars.whole_duration(value)) <= LONGEST_S:
+        raise ValueError(f"1 to {LONGEST_S} seconds")
+    return found
+
+
+def _components(names: Any) -> tuple[str, ...]:
+    if not isinstance(names, list):
+        raise ValueError("a list of components")
+    if unknown := [str(name) for name in names if name not in components.KNOWN]:
+        raise ValueError(f"a list of components{did_you_mean(unknown[0], list(components.KNOWN))}")
+    return tuple(names)
+
+
+TIMES, SWITCHES = (*BOUNDS, "hold_for", "ttl", "total_outage"), ("restarts_at_once", "redis_wait")
+READERS: dict[str, Callable[[Any], Any]] = {
+    **dict.fromkeys(TIMES, _seconds),
+    **dict.fromkeys(SWITCHES, scalars.switch),
+    "victim": str,
+    "redundant_with": _components,
+    "cluster_probes": tuple,
+    "configuration": dict,
+}
+TEXT: Schema = {"type": "string", "description": "a text"}
+PROBE = mapping(
+    {"name": TEXT, "module": TEXT, "func": TEXT, "arguments": {"type": "object"}},
+    "a Python probe with `name`, `module`, `func` and `arguments`",
+    required=("name", "module", "func"),
+)
+VALUE: Schema = {"type": ["string", "number", "boolean"], "description": "a single value"}
+KEYS: dict[str, Schema] = {
+    **dict.fromkeys((*TIMES, *SWITCHES), VALUE),
+    "victim": TEXT,
+    "redundant_with": {"type": "array", "items": TEXT, "description": "a list, as in [pooler]"},
+    "cluster_probes": {"type": "array", "items": PROBE, "description": "a list of probes"},
+    "configuration": {"type": "object", "additionalProperties": VALUE, "description": "a mapping"},
+}
+SETTINGS_SCHEMA: Schema = {"type": "object", "additionalProperties": mapping(KEYS, "settings, as in {hold_for: 20s}")}
+
+
+def settings_in(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
+    """Return the settings among an entry's keys, with their types; FileError names a doubtful one after `place`."""
+    found = {}
+    for key in (key for key in READERS if key in entry):
+        try:
+            found[key] = READERS[key](entry[key])
+        except ValueError as wanted:
+            raise FileError(f"{place}{key} takes {wanted}, not {entry[key]!r}") from None
+    return found
+
+
+class Description:
+    """The content of a platform file, as far as it decides about experiments and their promises."""
+
+    def __init__(self, content: Mapping[str, Any]) -> None:
+        """FileError for a doubtful setting."""
+        self.paths: Mapping[str, Mapping[str, Any]] = content.get("paths", {})
+        self.has_locustfile = bool(content.get("locustfile"))
+        self._by_component = {
+            name: settings_in({key: entry[key] for key in BOUNDS if key in entry}, f"{name}.")
+            for name, entry in content.items()
+            if name in components.KNOWN and name != SERVERS
+        }
+        self.managed = {name for name in self._by_component if ENDPOINT in content[name]}
+        """The components of which only an endpoint is known."""
+        self.without_libraries = {name for name in self._by_component if content[name].get(LIBRARIES) == NO_LIBRARY}
+        """The stores of which no stock client is judged."""
+        self._by_pattern = {
+            pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")
+            for pattern, entry in content.get(EXPERIMENTS, {}).items()
+        }
+
+    @property
+    def components(self) -> list[str]:
+        return list(self._by_component)
+
+    def settings(self, component: str, experiment: str = "") -> Settings:
+        """Return a component's bounds, changed by each pattern that matches the experiment; the last one wins."""
+        found = dict(self._by_component.get(component, {}))
+        for pattern, settings in self._by_pattern.items():
+            if fnmatchcase(experiment, pattern):
+                found |= settings
+        return Settings(**found)

@@ -1,0 +1,142 @@
+"""The keys with which an entry of a platform file says where its servers run, and where their accounts come from."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from chaosblink.instances import ENDPOINT
+from chaosblink.platforms.file import label_selectors
+from chaosblink.system.schemas import Schema
+
+CLUSTER, CONTAINERS, MACHINES, PROCESSES = "kubernetes", "containers", "machines", "processes"
+FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
+"""The fault of a managed service and the key of its command, and the key of the time in which it must show."""
+AFTER_START = "after_start"
+"""The key of the command that helps a server after the suite has started it again."""
+_AFTER_START_INPUT = "after_start_input"
+"""In a cluster, the secret that this command reads from its standard input."""
+LOG = "log"
+"""The key that names the file with a server's log, or turns the collection of logs off."""
+UNLISTED = "unlisted"
+"""The key for the number of members that an entry leaves out on purpose."""
+
+
+def text(pattern: str, description: str) -> Schema:
+    """Return the schema of a text that matches a pattern as a whole."""
+    return {"type": "string", "pattern": rf"(?a)\A({pattern})\Z", "maxLength": 1000, "description": description}
+
+
+def mapping(properties: dict[str, Schema], description: str = "", required: Iterable[str] = ()) -> Schema:
+    """Return the schema of a mapping that has no other keys than these."""
+    closed = {"type": "object", "additionalProperties": False, "required": [*required], "properties": properties}
+    return closed | {"description": description}
+
+
+NAME = "[a-z0-9][a-z0-9.-]*"
+SERVER = r"\w[\w.-]*"
+"""A container, process or host. It never begins with a dash, so no program takes it for an option."""
+DESTINATION = rf"({SERVER}@)?{SERVER}"
+ADDRESS = rf"({SERVER}|\[[0-9a-fA-F:]+\]):\d{{1,5}}"
+ADDRESSES = rf"{ADDRESS}(,{ADDRESS})*"
+"""A list in the file is read as one text with commas."""
+COMMAND = text(r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "a command on one line")
+FILE = text(r"[^\x00-\x1f]+", "a file's path")
+SOURCE = text(
+    r"(env|container):[A-Za-z_]\w*|container:--\w[\w-]*|file:[^\x00-\x1f]+",
+    "env:VARIABLE, file:PATH or container:VARIABLE",
+)
+
+
+def _servers(name: str, hint: str) -> Schema:
+    """Return the schema of a list of servers, or of a mapping from each server to its address."""
+    return {
+        "type": ["array", "object"],
+        "minItems": 1,
+        "maxItems": 50,
+        "uniqueItems": True,
+        "minProperties": 1,
+        "maxProperties": 50,
+        "items": text(name, hint),
+        "propertyNames": text(name, hint),
+        "additionalProperties": text(ADDRESS, "the address and port at which this machine reaches the server"),
+        "description": hint,
+    }
+
+
+class Place(NamedTuple):
+    """Where servers can run: the keys that an entry must have there, and the schemas of all keys of the place."""
+
+    required: tuple[str, ...]
+    keys: dict[str, Schema]
+
+
+_OUTSIDE: dict[str, Schema] = {
+    "service": text(ADDRESSES, "the host and port that applications use, as in 127.0.0.1:5432, or a list of them"),
+    AFTER_START: COMMAND,
+    LOG: text(r"/[^\x00-\x1f]+", "false, or an absolute path, as in /var/log/{name}.log")
+    | {"type": ["string", "boolean"]},
+    "sudo": {"type": "boolean", "description": "true or false"},
+}
+_BY_SSH = _OUTSIDE | {"ssh_config": FILE}
+_PID_FILE = text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths")
+_BY_COMMANDS = {
+    "unit": text(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
+    "pid_file": _PID_FILE | {"type": ["string", "array"], "items": _PID_FILE, "minItems": 1},
+    "start": COMMAND,
+    "stop": COMMAND,
+}
+PLACES = {
+    CONTAINERS: Place(
+        (CONTAINERS,),
+        {
+            CONTAINERS: _servers(SERVER, "the containers' names, as in [db-1, db-2]"),
+            "engine": text("docker|podman", "docker or podman"),
+            "ssh": text(DESTINATION, "the machine that runs the containers, as for ssh"),
+            "tools_image": text(r"\w[\w./:@-]*", "an image with sh and nft or iptables"),
+        }
+        | _BY_SSH,
+    ),
+    MACHINES: Place(
+        (MACHINES,),
+        {MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")} | _BY_COMMANDS | _BY_SSH,
+    ),
+    PROCESSES: Place(
+        (PROCESSES,),
+        {PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
+        | _BY_COMMANDS
+        | _OUTSIDE,
+    ),
+    ENDPOINT: Place(
+        (ENDPOINT,),
+        {
+            ENDPOINT: text(ADDRESSES, "the host and port that applications write to, as in db.example.com:5432"),
+            FAILOVER: COMMAND,
+            FAILOVER_WITHIN: text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
+        },
+    ),
+    CLUSTER: Place(
+        ("namespace", "selector"),
+        {
+            **dict.fromkeys(("namespace", "secret", "container"), text(NAME, "a name in lower case")),
+            "selector": text(
+                label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
+            ),
+            "service": text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+            AFTER_START: COMMAND,
+            LOG: {"type": "boolean", "description": "true or false"},
+        },
+    ),
+}
+"""Each place outside a cluster is named by the key that lists its servers, or its endpoint."""
+
+
+def _files_in_pod(entry: dict[str, Any]) -> dict[str, str]:
+    """Return the values of an entry's `keys` that name a file in the servers' container, and not a Secret's key."""
+    keys = entry.get("keys") if isinstance(entry.get("keys"), dict) else None
+    return {name: source for name, source in (keys or {}).items() if str(source).startswith("/")}
+
+
+def place_of(entry: dict[str, Any]) -> str:
+    """Return the place of an entry; one that names no other is in a cluster."""
+    return next((name for name in PLACES if name != CLUSTER and name in entry), CLUSTER)

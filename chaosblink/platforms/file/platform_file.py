@@ -1,0 +1,150 @@
+"""Reads the file that describes a platform (docs/reference/platform-file.md)."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.entry import TLS
+from chaosblink.conformance.live import RULES_OFF
+from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
+from chaosblink.platforms.file import path_keys, server_keys, urls
+from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, nested, strangers
+from chaosblink.platforms.file.file_parts import Part, Parts, environment, seconds, with_shared_accounts
+from chaosblink.platforms.file.file_schema import (
+    ACCOUNT,
+    BESIDES_SERVERS,
+    BOUNDS,
+    KEYS,
+    LOCUSTFILE,
+    LOSS,
+    NOT_SERVERS,
+    PATH,
+    PATH_KEYS,
+    PATHS,
+    RATE_KEYS,
+    RATES,
+    schema,
+)
+from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER_WITHIN, LOG, NAME, UNLISTED, place_of
+from chaosblink.system import redaction, scalars, schemas, yaml_files
+from chaosblink.system.text_files import FileError
+
+__all__ = [
+    "ACCOUNT",
+    "BESIDES_SERVERS",
+    "BOUNDS",
+    "KEYS",
+    "LARGEST",
+    "LOCUSTFILE",
+    "LOSS",
+    "NAME",
+    "NOT_SERVERS",
+    "PATH",
+    "PATHS",
+    "PATH_KEYS",
+    "RATES",
+    "RATE_KEYS",
+    "Part",
+    "Parts",
+    "environment",
+    "read",
+    "schema",
+    "seconds",
+    "with_shared_accounts",
+]
+LARGEST = 2**16
+"""Bytes of a file; it travels to the run's pod in a Secret."""
+
+
+def read(path: Path, only_read: bool = False) -> Parts:
+    """Return the file's entries by kind; FileError names the first mistake.
+
+    Servers that are `only_read` need no way to start them, and outside a cluster no `service`.
+    """
+    if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
+        raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
+    content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(path, written=True)))
+    redaction.learn_values(content)
+    plain = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema says what these take
+    entries = [each for name, each in content.items() if name not in plain] if isinstance(content, dict) else []
+    if not entries or not all(isinstance(each, dict) for each in entries):
+        raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
+    try:
+        return _checked(*_without_urls(content, path), path, only_read)
+    except FileError as error:
+        raise FileError(f"{path}: {redaction.without_unusual(str(error).removeprefix(f'{path}: '), content)}") from None
+
+
+def _checked(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
+    content = {str(name): _with_types(entry) for name, entry in content.items()}
+    if (
+        wrong := next(strangers(content), "")
+        or next(nested(content), "")
+        or next(schemas.problems(content, schema(content, only_read)), "")
+    ):
+        raise FileError(f"{path}: {wrong}")
+    parts = Parts(content | {kind: content[kind] | {urls.FROM_URL: source} for kind, source in sources.items()})
+    if wrong := next(contradictions(parts, only_read), ""):
+        raise FileError(f"{path}: {wrong}")
+    return parts
+
+
+def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
+    plain, sources = dict(content), {}
+    for kind in (name for name in content if name not in NOT_SERVERS and name in components.describable()):
+        entry = content[kind]
+        for key in (each for each in ("service", ENDPOINT) if each in entry):
+            try:
+                if not urls.is_url(entry[key]):
+                    if re.search("@|://|password", str(entry[key])):  # the schema's message would show a password
+                        raise ValueError("it takes HOST:PORT, a list of those, or one URL, as in env:DATABASE_URL")
+                elif place_of(entry) == CLUSTER:
+                    raise ValueError("a URL needs an entry with containers, machines or processes; or write `endpoint`")
+                elif all_sources(entry.get(ACCOUNT, {})):
+                    plain[kind] = urls.spelt_out(components.entry_of(kind), entry, key, path.resolve().parent)
+                    sources[kind] = entry[key]
+            except ValueError as error:
+                raise FileError(f"{path}: {kind}.{key}: {error}") from None
+        if kind not in sources and all_sources(entry.get(ACCOUNT)):
+            its = components.entry_of(kind)
+            try:
+                plain[kind] = urls._completed(its, entry, its._from_caller(entry))
+            except ValueError as error:
+                raise FileError(f"{path}: {kind}: {error}") from None
+    return plain, sources
+
+
+def _with_types(entry: Any) -> Any:
+    if not isinstance(entry, dict):
+        return entry
+    inner = {key for key, each in entry.items() if isinstance(each, dict) and key not in ("port", path_keys.HEADERS)}
+    return {str(key): _with_types(each) if key in inner else _typed(key, each) for key, each in entry.items()}
+
+
+def _typed(key: str, value: Any) -> Any:
+    """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
+    with suppress(ValueError):
+        if key in (*BOUNDS, LOSS, FAILOVER_WITHIN):
+            return f"{scalars.whole_duration(value)}s"
+        if key == "limit":
+            return f"{round(1000 * scalars.duration(value))}ms"
+        if key in (*FACTS, TLS, path_keys.FINDS_OLD, server_keys.CLIENT):
+            return "yes" if scalars.switch(value) else "no"
+        if key in ("sudo", LOG):
+            return scalars.switch(value)
+        if key in ("service", ENDPOINT) and isinstance(value, list | str):
+            return ",".join(str(each).strip() for each in (value.split(",") if isinstance(value, str) else value))
+        if key == LIBRARIES and isinstance(value, list | str):
+            return (
+                (value if isinstance(value, str) else ",".join(map(str, value)) or NO_LIBRARY).lower().replace(" ", "")
+            )
+        if key == "port" and isinstance(value, dict):
+            return {str(server): _typed(key, each) for server, each in value.items()}
+        if key in (UNLISTED, "port", "status", "missing"):
+            return scalars.whole(value)
+    return value

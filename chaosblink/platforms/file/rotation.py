@@ -1,0 +1,140 @@
+"""Reads the file of a secret or a certificate again, because the user may replace it during a run.
+
+Clients read a private copy of each secret. Beside it, one file says where the secret came from, and another keeps its
+former values, which must stay out of the recording too.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import ssl
+import threading
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import reduce
+from pathlib import Path
+from typing import Any
+
+from chaosblink import components
+from chaosblink.instances import PlatformError, Service
+from chaosblink.platforms.file import urls
+from chaosblink.system import redaction
+from chaosblink.system.state import write_private
+
+_CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
+_USER = ".user"
+"""The ending of the file, beside a password's copy, with the name of its user. Vault leases both together."""
+
+
+def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
+    """Remember where a secret came from if that is a file. With `url_of`, it is the password in that product's URL."""
+    if source.startswith("file:"):
+        write_private(Path(f"{copy}.source"), json.dumps([source, directory, url_of]).encode())
+
+
+def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
+    """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none."""
+    if not (latest := cleaned(_latest(copy))) or latest == refused:
+        return ""
+    if not copy.endswith(_USER):
+        redaction.remember(latest)
+    with suppress(OSError):  # the run has ended, and removed its secrets
+        _replace(copy, latest)
+    return latest
+
+
+def note_user(copy: str, name: str, source: str, directory: str, url_of: str = "") -> None:
+    """Remember where the user of a password came from, if that is a file which still has this name."""
+    note_source(own := copy + _USER, source, directory, url_of)
+    if name and _latest(own) == name:
+        write_private(Path(own), name.encode())
+
+
+def user(copy: str) -> str:
+    """Return the user that goes with a password's copy; empty unless it is renewed from a file."""
+    try:
+        return Path(copy + _USER).read_text(encoding="utf-8") if copy else ""
+    except FileNotFoundError:
+        return ""
+
+
+def renewed_user(copy: str, refused: str) -> str:
+    """Return the user to try in place of a refused one, as `renewed` does."""
+    return renewed(copy + _USER, refused) if user(copy) else ""
+
+
+def is_followed(copy: str) -> bool:
+    """Return whether a private copy is renewed from its source."""
+    return Path(f"{copy}.source").exists()
+
+
+def renew_certificates(service: Service) -> None:
+    """Give later connections the certificates that their files have now. A file that is half written must wait.
+
+    An old CA stays trusted, as in an application that has loaded it.
+    """
+    copies = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
+    latest = {
+        copy: _latest(copy) for copy, text in copies.items() if _CERTIFICATE_OR_KEY.search(text) and is_followed(copy)
+    }
+    if (authorities := latest.pop(service.ca_file, "")) not in copies.get(service.ca_file, ""):
+        with suppress(ssl.SSLError):
+            ssl.create_default_context(cadata=authorities.encode("ascii", "ignore").decode())
+            _replace(service.ca_file, f"{copies[service.ca_file]}\n{authorities}")
+    newer = {copies[copy]: text for copy, text in latest.items() if text != copies[copy]}
+    if newer and _fit_together(latest.values()):
+        for copy in copies.keys() - {service.ca_file}:  # a product may also keep a certificate and its key in one file
+            if (text := reduce(lambda text, pair: text.replace(*pair), newer.items(), copies[copy])) != copies[copy]:
+                _replace(copy, text)
+
+
+def _fit_together(files: Iterable[str]) -> bool:
+    """Return whether these PEM files are complete, and each key has its certificate."""
+    from cryptography import x509  # slow to import, and every client imports this module
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+    keys, certified = [], []
+    try:
+        for pem in map(str.encode, files):
+            if b"PRIVATE KEY" in pem:
+                keys.append(load_pem_private_key(pem, None).public_key())
+            if b"PRIVATE KEY" not in pem or b"CERTIFICATE" in pem:
+                certified.append(x509.load_pem_x509_certificate(pem).public_key())
+    except (TypeError, ValueError):
+        return False
+    return all(key in certified for key in keys)
+
+
+def _replace(copy: str, latest: str) -> None:
+    if (former := Path(copy).read_text(encoding="utf-8")) != latest:
+        with open(f"{copy}.former", "a", encoding="utf-8", opener=_private) as file:
+            file.write(f"{former}\n")
+        write_private(draft := Path(f"{copy}.{threading.get_native_id()}"), latest.encode())
+        draft.replace(copy)
+
+
+def other_values(copy: str) -> list[str]:
+    """Return a secret's former values, and the one that its source has now."""
+    former = Path(f"{copy}.former")
+    return [*filter(None, (_latest(copy), former.read_text(encoding="utf-8") if former.exists() else ""))]
+
+
+def _latest(copy: str) -> str:
+    if not copy:
+        return ""
+    try:
+        source, directory, url_of = json.loads(Path(f"{copy}.source").read_text(encoding="utf-8"))
+        if not url_of:
+            return urls.value_of(source, directory)
+        if copy.endswith(_USER):
+            return urls._read(components.KNOWN[url_of].entry, source, directory).username
+        entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
+        return urls.password(components.KNOWN[url_of].entry, entry)["password"]
+    except (OSError, ValueError, PlatformError):  # it has no file, or that is being written
+        return ""
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)

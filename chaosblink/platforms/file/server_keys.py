@@ -1,0 +1,92 @@
+"""The keys of a platform file for servers that are no store, for groups, and for accepted single points of failure."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from chaosblink import components
+from chaosblink.components.other_servers import PREFIX, SERVERS
+from chaosblink.instances import ENDPOINT
+from chaosblink.platforms.file.place_keys import (
+    CLUSTER,
+    COMMAND,
+    CONTAINERS,
+    DESTINATION,
+    MACHINES,
+    PLACES,
+    PROCESSES,
+    mapping,
+    place_of,
+    text,
+)
+from chaosblink.system.schemas import Schema
+
+GROUPS, ACCEPTED, READY = "groups", "accepted_single_points", "ready"
+CLIENT = "client"
+"""The key that says whether an entry's servers stay on the clients' side of a partition."""
+KEYS = (SERVERS, GROUPS, ACCEPTED)
+EACH, ONE = "each-server", "server"
+"""How the names of experiments begin that take away each server in turn, or one server by its name."""
+OWN_NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
+FOR_CLIENTS = ("service", "secret")
+
+
+def entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """Return the entries of `servers` by their component."""
+    return {f"{PREFIX}{name}": entry for name, entry in content.get(SERVERS, {}).items()}
+
+
+def _names(hint: str) -> Schema:
+    return {"type": "array", "minItems": 1, "maxItems": 100, "items": text(DESTINATION, "a name"), "description": hint}
+
+
+def _entry(written: Any) -> Schema:
+    """Return the schema of an entry. No client connects to its servers, so they need no address."""
+    place = place_of(written) if isinstance(written, dict) else CLUSTER
+    place = CLUSTER if place == ENDPOINT else place
+    keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in FOR_CLIENTS}
+    keys[CLIENT] = text("yes|no", "true or false")
+    if place != CLUSTER:
+        hint = f"a list of names, as in {place}: [etcd1, etcd2]"
+        keys |= {place: keys[place] | {"type": "array", "description": hint}, READY: COMMAND}
+    places = f"{CONTAINERS}, {MACHINES}, {PROCESSES}, or a namespace and a selector"
+    return mapping(keys, f"a mapping with {places}", PLACES[place].required)
+
+
+def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
+    """Return the schemas of these keys in a file with this content."""
+    written = content[SERVERS] if isinstance(content.get(SERVERS), dict) else {}
+    members = _names("a list of entries, servers, machines or nodes, as in [db1, etcd1]")
+    return {
+        SERVERS: mapping({name: _entry(entry) for name, entry in written.items()}),
+        GROUPS: {"type": "object", "additionalProperties": members, "description": "a mapping, as in {zone-a: [db1]}"},
+        ACCEPTED: _names("a list of entries, servers or groups, as in [haproxy]"),
+    }
+
+
+def is_taken(name: str, kinds: Iterable[str]) -> bool:
+    """Return whether other experiments of a file with these components begin with a name."""
+    taken = {EACH, ONE}
+    for kind in (components.KNOWN[each] for each in kinds):
+        roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]
+        taken |= {kind.name, *(f"{kind.name}-{role}" for role in roles)}
+    return name in taken or name.startswith(f"{ONE}-")
+
+
+def contradictions(content: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a line for each name that is not fit to begin the names of experiments, and for a broken command."""
+    kinds = [name for name in content if name in components.KNOWN and name != SERVERS]
+    for key in (SERVERS, GROUPS):
+        for name in content.get(key, {}):
+            if not OWN_NAME.fullmatch(name):
+                yield f"{key}: {name!r} must be up to 40 lower-case letters, digits and dashes, with a letter first"
+            elif is_taken(name, kinds) or (key == GROUPS and name in content.get(SERVERS, {})):
+                yield f"{key}.{name}: other experiments begin with this name; choose another"
+    for kind, entry in entries(content).items():
+        try:
+            shlex.split(entry.get(READY, ""))
+        except ValueError:
+            yield f"{kind}.{READY}: close its quotes"

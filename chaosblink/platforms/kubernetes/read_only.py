@@ -1,0 +1,84 @@
+"""The pods of a platform file for a command that only reads: from this machine, without agents, a Job or a label."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink.instances import Instance, Service, Services, refuse
+from chaosblink.platforms.file.platform_file import Part, Parts
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.kubernetes import described
+from chaosblink.platforms.kubernetes.api import Api, connect
+from chaosblink.platforms.kubernetes.forwarding import IDLE_S, LOOPBACK, Tunnel
+
+
+class _Forwarded(FileTarget):
+    """Each pod has a port on this machine."""
+
+    kind = "forwarded"
+
+    def __init__(self, api: Api, parts: Parts, private: Path) -> None:
+        self._api, self.parts, self.settings, self._private = api, parts, parts.content, private
+        refuse(described._of_parts(api, parts, described.credentials))
+        members = described.Selected(api, parts).members()
+        self._services = self.use_services(self.look_up_services(self._service))
+        self.tunnels = [(each, Tunnel(api, each, each.instance.port)) for each in members]
+        self._members = {_behind(tunnel, each.instance): each for each, tunnel in self.tunnels}
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        return [each for each in self._members if component in (None, each.component)]
+
+    def services(self) -> Services:
+        return self._services
+
+    def forwarded(self, server: Instance, port: int) -> int:
+        """Return a port on this machine that leads to another port of a server's pod."""
+        tunnel = Tunnel(self._api, self._members[server], port)
+        self.tunnels.append((self._members[server], tunnel))
+        return tunnel.port
+
+    def annotations(self, server: Instance) -> dict[str, str]:
+        """Return the annotations of a server's pod."""
+        return self._members[server].annotations
+
+    def _service(self, part: Part) -> Service:
+        host = f"{part.service_name}.{part.namespace}.svc"
+        return part.for_clients(described.credentials(self._api, part), ("", 0), host, self._private)
+
+
+def _behind(tunnel: Tunnel, server: Instance) -> Instance:
+    return replace(server, address=LOOPBACK, port=tunnel.port, known_as=server.address, own_port=server.port)
+
+
+def _prepare(tunnels: list[Tunnel]) -> None:
+    """Prepare all tunnels at once. One that hangs, as on a dead node, is left behind."""
+    threads = [threading.Thread(target=tunnel.prepare, daemon=True) for tunnel in tunnels]
+    deadline = time.monotonic() + IDLE_S
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(deadline - time.monotonic())
+
+
+@contextmanager
+def opened(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
+    """Yield the target. Afterwards, PlatformError if a missing right has kept all servers of a kind from answering."""
+    target = _Forwarded(connect(name), parts, private)
+    try:
+        _prepare([tunnel for _, tunnel in target.tunnels])
+        yield target
+    finally:
+        for _, tunnel in target.tunnels:
+            tunnel.close()
+    reached = {member.instance.component for member, tunnel in target.tunnels if tunnel.working}
+    refuse(
+        f"{member.instance.component}: you may not reach its pods; "
+        f"ask for get and create on pods/{max(tunnel.refused)} in {member.namespace}"
+        for member, tunnel in target.tunnels
+        if tunnel.refused and member.instance.component not in reached
+    )

@@ -1,0 +1,100 @@
+"""The rules for identity servers in manifests, and the values that repair ZITADEL's chart."""
+
+from __future__ import annotations
+
+import re
+
+from chaosblink.components.signs import COMPONENT
+from chaosblink.conformance.charts.failover_rules import is_spread
+from chaosblink.conformance.charts.objects import at
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
+from chaosblink.conformance.charts.start_rules import comes_after
+from chaosblink.report.chart_reading import FAIL_OVER, START
+
+_DATABASE = re.compile(
+    r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
+)
+
+
+def _zitadels(release: Subject) -> list[Container]:
+    """Return ZITADEL's servers and its Jobs."""
+    boxes = [box for pods in release.workloads for box in pods.containers if box.image == "zitadel"]
+    return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
+
+
+def _is_misplaced(pods: Workload) -> bool:
+    """Return whether its spread constraints select only other pods. Without any, the scheduler spreads them itself."""
+    return bool(pods.spec.get("topologySpreadConstraints")) and not is_spread(pods)
+
+
+def _repairs(pods: Workload) -> dict[str, Values]:
+    if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
+        return {}
+    if pods.labels.get(COMPONENT) in ("init", "setup"):
+        later = {"annotations": {"helm.sh/hook": "post-install,pre-upgrade"}}
+        return {"chart-hooks": {"initJob": later, "setupJob": later}}
+    if pods.labels.get(COMPONENT) != "start":
+        return {}
+    spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
+    own = spread | {"labelSelector": at(pods.object.spec, "selector")}
+    apart = {"topologySpreadConstraints": [own]} if _is_misplaced(pods) else {}
+    two = {"replicaCount": 2} if pods.replicas == 1 else {}
+    return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
+
+
+PRODUCT = Product(repairs=_repairs)
+
+
+@rule(
+    "identity-database",
+    START,
+    "ZITADEL knows its database",
+    effect="ZITADEL looks for PostgreSQL in its own pod, and exits",
+    fix="set `Database.Postgres.Host`, with a user and a password, under `zitadel.configmapConfig`",
+)
+def database(release: Subject) -> Found:
+    for box in _zitadels(release):
+        if _DATABASE.search(box.everything):
+            yield HOLDS
+        elif source := box.unseen or next((one.origin for one in box.files.values() if one.text is None), ""):
+            yield Unknown(f"{box} may get its database from {source}")
+        elif any(one.is_in_front for one in box.workload.all_containers) or "/vault/secrets" in " ".join(box.words):
+            yield Unknown(f"{box} may get its database from another container")
+        else:
+            hook = box.workload.object
+            own = [one for one in release.of_kind("postgresql") if comes_after(one.workload.object, hook)]
+            too_early = f", and as a pre-install hook it runs before {own[0]} exists" if own else ""
+            yield Wrong(f"{box} has no database setting{too_early}")
+
+
+@rule(
+    "identity-masterkey",
+    START,
+    "ZITADEL's master key has 32 bytes",
+    effect="ZITADEL exits at once",
+    fix="give it a key of exactly 32 bytes",
+)
+def masterkey(release: Subject) -> Found:
+    for box in _zitadels(release):
+        if (key := box.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
+            yield HOLDS if len(key.text) == 32 else Wrong(f"{key.origin} does not have 32 bytes")
+
+
+@rule(
+    "identity-replicas",
+    FAIL_OVER,
+    "Identity has a second server, on another node",
+    effect="nobody can log in for as long as that pod or node is down",
+    fix="run at least two",
+    experiment="identity-node-kill",
+)
+def replicas(release: Subject) -> Found:
+    for box in release.of_kind("identity"):
+        pods, values = box.workload, release.repair(box.workload, "identity-replicas")
+        yield HOLDS
+        if pods.replicas == 1:
+            yield Wrong(f"{box} has one pod", values=values)
+        elif pods.replicas and _is_misplaced(pods):
+            why = f"nothing keeps the {pods.replicas} pods of {box} apart"
+            yield Wrong(why, "let its topology spread constraint select these pods", values)

@@ -1,0 +1,286 @@
+"""The rules for PostgreSQL in manifests, and the values that repair Bitnami's postgresql-ha and CloudNativePG."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.failover_rules import misdirected
+from chaosblink.conformance.charts.objects import Object, at, number, text, texts
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    Found,
+    Product,
+    Subject,
+    Unknown,
+    Values,
+    Wrong,
+    named,
+    rule,
+    size,
+)
+from chaosblink.report.chart_reading import FAIL_OVER
+
+KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
+_MANAGER = re.compile("(?i)repmgr|patroni|spilo|pg_autoctl|stolon")
+_STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']?(?:(?:ANY|FIRST) +)?"?([^\s'"])""")
+_POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
+
+
+def _operated(one: Object) -> list[dict[str, Any]]:
+    """Return the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
+    if not text(one.data, "apiVersion").startswith("postgresql.cnpg.io/") or one.kind not in ("Cluster", "Pooler"):
+        return []
+    metadata, labels = at(one.data, "metadata"), {"cnpg.io/cluster": one.name, "cnpg.io/podRole": "instance"}
+
+    def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
+        spec = {"selector": selector, "ports": [{"port": 5432}]}
+        return {"kind": "Service", "metadata": metadata | {"name": one.name + suffix}, "spec": spec}
+
+    if one.kind == "Pooler":
+        return [service("", {})]
+    box = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
+    all_labels = texts(metadata, "labels") | texts(one.spec, "inheritedMetadata", "labels") | labels
+    template = {"metadata": {"labels": all_labels}, "spec": {"containers": [box]}}
+    spec = {"replicas": number(one.spec, "instances", default=1), "template": template}
+    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, "operated": one.data}
+    primary = labels | {"cnpg.io/instanceRole": "primary"}
+    return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
+
+
+def _repairs(pods: Workload) -> dict[str, Values]:
+    if pods.comes_from("cluster.yaml") and pods.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
+        one = {"method": "any", "number": 1} | ({"dataDurability": "required"} if _is_lenient(pods) else {})
+        cluster: dict[str, Values] = {
+            "three": {"instances": 3},
+            "synchronous": {"instances": max(3, pods.replicas), "postgresql": {"synchronous": one}},
+            "apart": {"affinity": {"enablePodAntiAffinity": True}},
+            "budget": {"enablePDB": True},
+            "fsync": {"postgresql": {"parameters": {"fsync": "on"}}},
+        }
+        return {name: {"cluster": values} for name, values in cluster.items()}
+    if pods.comes_from("pgpool/deployment.yaml"):
+        token = {"automountServiceAccountToken": True}
+        return {"vault-injection": {"pgpool": token}, "poolers": {"pgpool": {"replicaCount": 2}}}
+    if not (pods.comes_from("postgresql/statefulset.yaml") and pods.containers[0].variable("REPMGR_PARTNER_NODES")):
+        return {}
+    names = ", ".join(f'"{pods.name}-{n}"' for n in range(pods.replicas))
+    scripts = {"synchronous.sql": f"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ({names})';\n"}
+    return {
+        "three": {"postgresql": {"replicaCount": 3}},
+        "synchronous": {"postgresql": {"initdbScripts": scripts}},
+        "fencing": {"postgresql": {"repmgrFenceOldPrimary": True}},
+        "persistence": {"persistence": {"enabled": True}},
+        "chart-budgets": {"postgresql": {"pdb": {"create": True, "maxUnavailable": 1, "minAvailable": ""}}},
+        "chart-placement": {"postgresql": {"podAntiAffinityPreset": "hard"}},
+        "vault-injection": {"postgresql": {"automountServiceAccountToken": True}},
+    }
+
+
+PRODUCT = Product(
+    {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
+    _repairs,
+    _operated,
+    images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
+)
+
+
+def _clusters(release: Subject, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
+    """Yield the first server and all that hold data, for each cluster with at least so many."""
+    for servers in release.sets("postgresql"):
+        data = [box for box in servers if box.variable("REPMGR_NODE_TYPE") != "witness"]
+        if size(data) >= least:
+            yield max(data, key=lambda box: box.workload.replicas), data
+
+
+def _is_off(server: Container, name: str) -> bool:
+    """Return whether a setting's last value in CloudNativePG's parameters, the files or the options is off."""
+    written = re.findall(rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.everything)
+    value = text(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
+    return value.lower() in ("off", "local", "false", "no", "0")
+
+
+def _is_lenient(pods: Workload) -> bool:
+    return text(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
+
+
+def _is_scripted(server: Container) -> bool:
+    """Return whether settings may come from somewhere that the manifests do not show."""
+    is_known = re.fullmatch("postgres(ql)?(-repmgr)?|postgis|timescaledb", server.image)
+    return bool(server.unseen or not is_known or server.spec.get("command"))
+
+
+@rule(
+    "postgresql-candidate",
+    FAIL_OVER,
+    "PostgreSQL has a standby that outlives the primary's node",
+    effect="the database is down for as long as that server is",
+    fix="run three servers under a failover manager",
+    experiment=KILL,
+)
+def candidate(release: Subject) -> Found:
+    for server, servers in _clusters(release, least=1):
+        pods = server.workload
+        if server.words[:1] == ["sleep"]:
+            yield Wrong(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
+        if size(servers) == 1:
+            yield Wrong(f"{server} has one server", values=release.repair(pods, "three"))
+            continue
+        yield HOLDS
+        spec = at(pods.operated, "spec")
+        is_spread = at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
+        if text(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
+            why = f"nothing keeps the pods of {server} apart"
+            yield Wrong(why, "set `enablePodAntiAffinity: true`", release.repair(pods, "apart"))
+        if text(spec, "enablePDB") == "false" and not pods.selected_by("PodDisruptionBudget", "selector"):
+            yield Wrong(f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(pods, "budget"))
+
+
+@rule(
+    "postgresql-manager",
+    FAIL_OVER,
+    "A failover manager promotes a standby",
+    effect="no standby takes over",
+    fix="use Patroni, CloudNativePG or repmgr",
+    experiment=KILL,
+)
+def manager(release: Subject) -> Found:
+    for server, servers in _clusters(release):
+        everything = "\n".join(box.everything for box in server.workload.containers)
+        if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
+            yield Wrong(f"repmgr's failover is manual in {server}", "set it to `automatic`")
+        elif server.workload.operated or _MANAGER.search(everything):
+            yield HOLDS
+        elif _is_scripted(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
+            yield Unknown(f"{server} shows no failover manager that BlinkChaos knows")
+        else:
+            yield Wrong(f"there is no failover manager in {named(servers)}")
+
+
+@rule(
+    "postgresql-quorum",
+    FAIL_OVER,
+    "repmgr has a majority without the primary",
+    effect="the standby cannot tell a dead primary from a partition, so both may lead",
+    fix="run three servers, or add a witness",
+    experiment=ISOLATE,
+)
+def quorum(release: Subject) -> Found:
+    for servers in release.sets("postgresql"):
+        if "repmgr" in servers[0].everything.lower() and size(servers) > 1:
+            why, values = f"{named(servers)} has only two repmgr nodes", release.repair(servers[0].workload, "three")
+            yield HOLDS if size(servers) > 2 else Wrong(why, values=values)
+
+
+def _waits_for(server: Container) -> int:
+    """Return for how many standbys a commit waits."""
+    if cluster := at(server.workload.operated, "spec"):
+        return number(cluster, "postgresql", "synchronous", "number") or number(cluster, "maxSyncReplicas")
+    if found := _STANDBY_NAMES.search(server.everything):
+        return int(found[1]) if found[1] in "123456789" else 1
+    return int(bool(re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)))
+
+
+@rule(
+    "postgresql-synchronous",
+    FAIL_OVER,
+    "A commit waits for a standby",
+    effect="a failover or a partition loses acknowledged writes",
+    fix="make commits wait for one standby",
+    experiment=ISOLATE,
+)
+def synchronous(release: Subject) -> Found:
+    for server, _ in _clusters(release):
+        pods, values = server.workload, release.repair(server.workload, "synchronous")
+        is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
+        if _is_off(server, "synchronous_commit"):
+            yield Wrong(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
+        elif _is_lenient(pods):
+            why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
+            yield Wrong(why, "set it to `required`", values)
+        elif _waits_for(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
+            yield HOLDS
+        elif is_bitnami_sync:
+            why = f"`syncReplication` configures only the first start of the first primary of {server}"
+            yield Wrong(why, values=values)
+        elif server.unseen or (_is_scripted(server) and not re.search("(?i)patroni|spilo", server.everything)):
+            yield Unknown(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
+        else:
+            yield Wrong(f"{server} replicates asynchronously", values=values)
+
+
+@rule(
+    "postgresql-spare-standby",
+    FAIL_OVER,
+    "A new primary has enough standbys for its commits",
+    effect="after a failover, commits wait until the old primary is back",
+    fix="add a server, or wait for fewer standbys",
+    experiment=KILL,
+)
+def spare_standby(release: Subject) -> Found:
+    for server, servers in _clusters(release):
+        own = at(server.workload.operated, "spec", "postgresql", "synchronous")
+        is_required = own and not _is_lenient(server.workload)
+        is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
+        if (needed := _waits_for(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
+            why = f"a commit in {server} waits for {needed} of {size(servers) - 1} standbys"
+            values = release.repair(server.workload, "synchronous" if own else "three")
+            yield HOLDS if needed <= size(servers) - 2 else Wrong(why, values=values)
+
+
+@rule(
+    "postgresql-fencing",
+    FAIL_OVER,
+    "repmgr stops a primary that has lost its standbys",
+    effect="after a partition two primaries take writes, and those of one are lost",
+    fix="turn on the fencing of the old primary",
+    experiment=ISOLATE,
+)
+def fencing(release: Subject) -> Found:
+    for server, _ in _clusters(release):
+        if server.variable("REPMGR_PARTNER_NODES"):
+            yield Unexamined(f"whether an old primary of {server} leads again, which no value of that chart prevents")
+            if server.variable("REPMGR_FENCE_OLD_PRIMARY") not in ("yes", "true"):
+                values = release.repair(server.workload, "fencing")
+                yield Wrong(f"{server} does not fence an old primary", values=values)
+
+
+@rule(
+    "postgresql-persistence",
+    FAIL_OVER,
+    "PostgreSQL's data outlives its pod and its node",
+    effect="a server returns with an empty or a damaged database",
+    fix="put the data on a volume claim",
+    experiment="postgresql-all-kill",
+)
+def persistence(release: Subject) -> Found:
+    for server in (box for _, servers in _clusters(release, least=1) for box in servers):
+        pods = server.workload
+        yield HOLDS
+        if not (pods.operated or server.keeps()):
+            yield Wrong(f"the data of {server} is on no volume claim", values=release.repair(pods, "persistence"))
+        if _is_off(server, "fsync"):
+            yield Wrong(f"`fsync` is off in {server}", "set it to `on`", release.repair(pods, "fsync"))
+
+
+@rule(
+    "postgresql-service",
+    FAIL_OVER,
+    "The clients' address follows PostgreSQL's primary",
+    effect="writes do not reach the primary",
+    fix="connect through the pooler, or through the Service for the primary",
+    experiment=KILL,
+)
+def service(release: Subject) -> Found:
+    for pods, wrong in misdirected(release, "postgresql", ""):
+        chooses = any(re.search("target_session_attrs|targetServerType", box.everything) for box in pods.containers)
+        only_reads = all(re.search("pg_dump|pg_basebackup", box.everything) for box in pods.containers)
+        yield HOLDS if chooses or only_reads else wrong
+    for pods in release.workloads if any(_clusters(release)) else ():
+        is_pooler = any(_POOLER.fullmatch(box.image) for box in pods.containers)
+        if is_pooler and all(box.is_in_front for box in pods.containers) and not pods.is_job:
+            why = f"{pods} has one pod, and all clients of that pooler depend on it"
+            yield Wrong(why, "run two poolers", release.repair(pods, "poolers")) if pods.replicas == 1 else HOLDS

@@ -1,0 +1,357 @@
+"""Finds the members of a PostgreSQL cluster: from Patroni's API, from repmgr's table, or along the replication."""
+
+from __future__ import annotations
+
+import getpass
+import re
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import httpx
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from chaosblink.components import names, own_machine
+from chaosblink.components.entry import CA, Url
+from chaosblink.components.tls import BUNDLES
+from chaosblink.discovery.members import (
+    Cluster,
+    Member,
+    first_answer,
+    is_a_member,
+    located,
+    machines,
+    runs_here,
+    seen_from_here,
+    variable,
+    web_client,
+)
+from chaosblink.instances import Instance, PlatformError, authority, one_line
+from chaosblink.products.postgresql import callers_settings, libpq
+from chaosblink.products.postgresql.description import (
+    _PROTECTIONS,
+    _REVOKED,
+    _SECURITY,
+    CLIENT_CERTIFICATE,
+    PATRONI,
+    PostgresqlEntry,
+    _in_libpqs_words,
+)
+from chaosblink.products.postgresql.readings import BEGIN, _reading
+from chaosblink.products.postgresql.server import IDENTITY, Postgresql
+from chaosblink.products.postgresql.survey import STANDBYS
+from chaosblink.system.environment import CALLERS
+
+_PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
+SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _PORT), "http": 80, "https": 443}
+_PATRONI_PORT, _PATRONI_PROGRAM = 8008, r"patroni(\.py)?"
+_PATRONI_FILES = {
+    "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
+    "patroni_cert": ("PATRONI_CTL_CERTFILE",),
+    "patroni_key": ("PATRONI_CTL_KEYFILE",),
+}
+_ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
+_SELF = f"""
+SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
+    host(inet_client_addr()), inet_client_port(), current_setting('port')::int, quote_ident(current_user),
+    EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
+    (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
+"""
+_FED = STANDBYS.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
+_UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
+_NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
+
+
+class _Refused(PlatformError):
+    """Patroni's API has refused its login, which is then not tried elsewhere."""
+
+
+class _Login:
+    """The account that libpq would use: from the URL, its service file, its variables and its password file."""
+
+    def __init__(self, url: Url, user: str = "") -> None:
+        """`user` takes the place of the caller's own name."""
+        try:
+            own = _in_libpqs_words(url.options)
+            usual = callers_settings.resolved(
+                {key: own[key] for key in ("service", "passfile", *_SECURITY) if key in own}
+            )
+            user = url.username or usual.get("user") or user or getpass.getuser()
+            options = {key: usual[key] for key in _SECURITY if key in usual} | own
+            path = url.path or usual.get("dbname", "")
+            self._said = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
+        except ValueError as error:
+            raise PlatformError(str(error)) from None
+        self.password = self._said.pop("password", "") or usual.get("password", "")
+        self._passfile, self._given = usual.get("passfile"), [host for host, _ in url.hosts]
+        self._mode = self._said.get("sslmode", "verify-ca" if CA in self._said else "prefer")
+        self.checks_names = self._mode == "verify-full"
+        if self._mode.startswith("verify") and CA not in self._said:
+            # Anybody can get a certificate from a public CA, so those count only together with the name.
+            files = (CALLERS.get("SSL_CERT_FILE", ""), *(BUNDLES if self.checks_names else ()))
+            if not (found := next((file for file in files if Path(file).is_file()), "")):
+                raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
+            self._said[CA] = found
+
+    @contextmanager
+    def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
+        """Yield a read-only transaction, and keep a password that has come from the password file."""
+        said = self._said
+        options = libpq.parameters(host, port, said["username"], database or said["dbname"], self.password)
+        options |= libpq.secured(self._mode, said.get(CA, "")) | {"passfile": self._passfile}
+        options |= {key: said[key] for key in (*CLIENT_CERTIFICATE, _REVOKED, *_PROTECTIONS) if key in said}
+        with closing(libpq._connect_first(options, [] if host in self._given else self._given)) as link:
+            self.password = link.info.password or ""
+            link.execute(BEGIN)
+            yield link
+            link.execute("ROLLBACK")
+
+    def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
+        """Return the cluster of these members, with `more` keys in its entry."""
+        settings = {key: value for key, value in self._said.items() if key in PostgresqlEntry.settings}
+        files = {key: f"file:{Path(value).absolute()}" for key, value in self._said.items() if key not in settings}
+        account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
+        entry = {**machines(found), **settings, **more, "account": account | more.get("account", {})}
+        return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})
+
+
+@dataclass(frozen=True)
+class _Seen:
+    """What one server says about itself and its neighbours. Only a member of pg_monitor sees their addresses."""
+
+    asked: Member
+    fed: list[Member]
+    upstream: list[Member]
+    system: str
+    """The system identifier, which all servers of a cluster share; empty if the account may not read it."""
+    identity: str
+    is_standby: bool
+    cluster: str
+    host: str | None
+    client: str | None
+    client_port: int | None
+    port: int
+    user: str
+    has_patroni: bool
+    repmgr_database: str | None
+    is_here: bool = False
+    """Whether it runs on this machine, so that its loopback is ours."""
+
+    def reached(self, announced: str | None, port: int, name: str = "") -> Member:
+        """Return a server that it has named, without a host if this machine cannot reach that."""
+        return Member(name, seen_from_here(announced, self.asked.host, self.is_here) if announced else "", port)
+
+    @property
+    def own(self) -> Member:
+        """Its address behind any proxy."""
+        return self.reached(self.host or self.asked.host, self.port)
+
+
+def clusters(url: Url) -> list[Cluster]:
+    """Return the cluster behind a connection URL or Patroni's API."""
+    if url.scheme not in PostgresqlEntry.schemes:
+        name, found, keys = _of_patroni(url)
+        servers = Url("postgresql", [(x.host, x.port) for x in found], "", "", "", {})
+        login = _Login(replace(servers, hosts=[]), "postgres")
+        if login.checks_names and url.scheme != "https":
+            raise PlatformError(
+                "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
+            )
+        return [login.cluster(_first_seen(login, servers).cluster or name, found, _with_etcd(keys))]
+    login = _Login(url)
+    seen = _first_seen(login, url)
+    found, keys = _of_its_patroni(login, seen) or (_of_repmgr(login, seen) or _of_replication(login, seen, url), {})
+    keys = _with_etcd(keys) if seen.has_patroni else keys
+    if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):
+        keys["service"] = [authority(*each) for each in url.hosts]
+    elif login.checks_names:  # its certificate has the name that the user typed
+        found = [x._replace(host=seen.asked.host) if is_a_member(*url.hosts[0], [x]) else x for x in found]
+    return [login.cluster(seen.cluster if seen.has_patroni else "", found, keys)]
+
+
+def cluster_id(servers: Postgresql, instance: Instance) -> str:
+    """Return the system identifier."""
+    with _reading(servers, instance, servers._account()) as link:
+        return _system(link)
+
+
+def _system(link: psycopg.Connection[Any]) -> str:
+    """Ask for the right first, because a refusal would be an error in the server's log."""
+    try:
+        if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
+            return str(link.execute("SELECT system_identifier FROM pg_control_system()").fetchall()[0][0])
+    except libpq.REFUSALS:
+        link.execute("ROLLBACK TO reading")
+    return ""
+
+
+def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
+    """Return the primary, and the standbys that the servers feed."""
+    found = []
+    for instance in answering if servers.name == Postgresql.name else ():  # a pooler has none
+        with servers.client(instance) as link:
+            found += [Member(instance.name) for _ in link.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")]
+            found += [Member(name, host or "") for name, host in link.execute(_FED)]
+    return found
+
+
+def _first_seen(login: _Login, url: Url) -> _Seen:
+    step = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
+
+    def ask(host: str, port: int) -> _Seen:
+        try:
+            return _seen(login, Member("", host, port))
+        except psycopg.OperationalError as error:
+            if libpq._REFUSED in str(error):
+                raise PlatformError(f"{one_line(error)}; {step}") from None
+            raise
+
+    try:
+        return first_answer(url, "PostgreSQL", ask)
+    except ConnectionError as error:
+        raise PlatformError(f"{error}; {step}") from None
+
+
+def _seen(login: _Login, at: Member) -> _Seen:
+    with login.reading(at.host, at.port) as link:
+        seen = _Seen(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
+        ends = (seen.host or "", seen.port), (seen.client or "", seen.client_port or 0)
+        seen = replace(seen, is_here=own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
+        with suppress(*libpq.REFUSALS):
+            seen.fed.extend(seen.reached(host, seen.port, name) for name, host in link.execute(_FED).fetchall())
+            seen.upstream.extend(seen.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
+    return seen
+
+
+def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], dict[str, Any]]:
+    """Return the cluster's name, its members with the leader first, and the entry's keys for the API."""
+    files = {key: CALLERS.get(variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
+    logins = {key: variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")}
+
+    def ask(host: str, port: int) -> tuple[str, list[Member], dict[str, Any]]:
+        account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
+        api = f"{url.scheme}://{authority(host, port)}"
+        if (page := client.get(f"{api}/cluster")).status_code == 401 and may_log_in and all(logins.values()):
+            page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
+            account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
+            if page.status_code == 401:
+                raise _Refused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
+        if page.status_code == 401:
+            raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
+        known = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
+        asked = Member("", host, port)
+        is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, known)
+        found = located(map(_patroni_member, known), asked, is_here)
+        return page.json().get("scope", ""), found, {"patroni_api": api, "account": account}
+
+    with web_client(url.scheme, *files.values()) as client:
+        return first_answer(url, PATRONI, ask)
+
+
+def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[dict[str, Any]]) -> bool:
+    """Return whether a request has reached a member that runs on this machine, which then has the same start time."""
+    apis = [httpx.URL(each["api_url"]) for each in known if each.get("api_url")]
+    if local := [api for api in apis if runs_here(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
+        with suppress(httpx.HTTPError, LookupError, ValueError):
+            started = client.get(request.url.join("/patroni"), headers=request.headers).json()["postmaster_start_time"]
+            return any(client.get(api).json().get("postmaster_start_time") == started for api in local)
+    return False
+
+
+def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
+    """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
+    account = {key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if variable(name)}
+    place = {"etcd": CALLERS[name]} if (name := variable("ETCDCTL_ENDPOINTS")) else {}
+    if place and variable("ETCDCTL_USER") and variable("ETCDCTL_PASSWORD"):
+        account |= {"etcd_username": "env:ETCDCTL_USER", "etcd_password": "env:ETCDCTL_PASSWORD"}
+    if "@" in place.get("etcd", ""):
+        raise PlatformError("remove the login from ETCDCTL_ENDPOINTS")
+    return keys | place | {"account": keys.get("account", {}) | account}
+
+
+def _patroni_member(said: dict[str, Any]) -> Member:
+    host = said.get("host") or urlsplit(said["api_url"]).hostname  # a member that has never started has none
+    return Member(said["name"], host, int(said.get("port", Postgresql.port)))
+
+
+def _of_its_patroni(login: _Login, seen: _Seen) -> tuple[list[Member], dict[str, Any]] | None:
+    """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
+
+    Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
+    address, so Patroni's own login is sent only with TLS.
+    """
+    schemes = ("https",) if login.checks_names else ("http", "https")
+    for scheme in schemes if seen.has_patroni and seen.own.host else ():
+        by_name = scheme == "https" and seen.own.host in names.addresses(seen.asked.host)
+        for host in dict.fromkeys([seen.asked.host if by_name else seen.own.host, seen.own.host]):
+            try:
+                _, found, keys = _of_patroni(Url(scheme, [(host, _PATRONI_PORT)], "", "", "", {}), scheme == "https")
+            except ConnectionError as error:
+                if re.search("timed out|refused", str(error)):
+                    return None
+            except _Refused:
+                raise
+            except PlatformError:
+                return None
+            else:
+                return (found, keys) if any(each.port == seen.port for each in found) else None
+    return None
+
+
+def _of_repmgr(login: _Login, seen: _Seen) -> list[Member]:
+    if not seen.repmgr_database:
+        return []
+    with suppress(psycopg.Error, KeyError), login.reading(*seen.asked[1:], seen.repmgr_database) as link:
+        nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
+        found = [seen.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()]
+        return found if all(each.host for each in found) else []
+    return []
+
+
+def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
+    """Follow the replication in both directions. No server knows its standby's port, so its own is tried."""
+    given = [Member("", *each) for each in url.hosts]
+    answers, errors = _crawled(login, first, given)
+    silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
+    found = [each.asked for each in answers] + [
+        at for at, error in errors.items() if at in given and not isinstance(error, ConnectionError)
+    ]
+    fed = [standby for each in answers for standby in each.fed]
+    has_primary = not all(each.is_standby for each in answers)
+    expected = len(fed) + (1 if has_primary else 2)
+    if len(found) < expected:
+        found += [at for at in silent if at not in found and at not in [each.own for each in answers]]
+    if len(found) < expected:
+        lacking = f"some standbys ({', '.join(each.name for each in fed)})" if has_primary else "the primary"
+        why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
+        why = why if first.own.host else f" behind the tunnel at {first.asked}"
+        steps = ["name Patroni's API instead"] if first.has_patroni and first.own.host else []
+        steps.append("list every server in the URL, as in db1,db2:5433")
+        if first.own.host and not (first.upstream or any(each.host for each in fed)):
+            steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
+        raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
+    return found
+
+
+def _crawled(login: _Login, first: _Seen, given: list[Member]) -> tuple[list[_Seen], dict[Member, BaseException]]:
+    """Return each server's answer, if possible from its own address, and the error at each other address."""
+    answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}
+    while True:
+        named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.fed)]
+        if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):
+            return list(answers.values()), errors
+        asked.update(due)
+        with ThreadPoolExecutor(len(due)) as pool:
+            futures = {at: pool.submit(_seen, login, at) for at in due}
+        for at, future in futures.items():
+            if error := future.exception():
+                errors[at] = error
+            elif len({(seen := future.result()).system, first.system} - {""}) > 1:
+                errors[at] = ConnectionError(f"{at} belongs to another cluster")
+            elif seen.identity not in answers or at == seen.own:
+                answers[seen.identity] = seen

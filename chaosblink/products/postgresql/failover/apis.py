@@ -1,0 +1,225 @@
+"""Reads the HTTP APIs of Patroni and etcd, with or without TLS and a login."""
+
+from __future__ import annotations
+
+import importlib
+import json
+import ssl
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import httpx
+
+from chaosblink.components import passwords
+from chaosblink.components.deployment import Abilities, Deployment
+from chaosblink.components.rules import NotChecked
+from chaosblink.components.tls import system_certificates
+from chaosblink.instances import Instance, PlatformError, Service, one_line
+from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES
+from chaosblink.products.postgresql import patroni_login
+
+if TYPE_CHECKING:
+    from chaosblink.products.postgresql.readings import Row
+    from chaosblink.products.postgresql.server import Postgresql
+
+importlib.import_module("httpcore")  # httpx would load it at the first request, which counts as the server's time
+
+CONNECT_S = 0.9
+"""Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
+_TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
+_UNKEPT = httpx.Limits(max_keepalive_connections=0)
+"""A login gets a new connection, whose certificate is checked first."""
+_PAGES = ("/patroni", "/cluster", "/config")
+_INSIDE = """import http.client as h, json, ssl, sys
+def get(link, path): link.request('GET', path); return json.load(link.getresponse())
+def pages(link): return {path: get(link, path) for path in sys.argv[2:]}
+try: said = pages(h.HTTPConnection(sys.argv[1], timeout=2))
+except Exception: said = pages(h.HTTPSConnection(sys.argv[1], timeout=2, context=ssl._create_unverified_context()))
+print(json.dumps(said))"""
+"""It asks the server's own loopback, for which no certificate is issued, and sends no secret."""
+
+
+@dataclass(frozen=True)
+class Address:
+    """Where an API listens. Without a scheme, both are tried; without a host, it is the server's own."""
+
+    port: int
+    host: str = ""
+    scheme: str = ""
+
+    @classmethod
+    def of(cls, written: str) -> Address:
+        """Take a port, a host with its port, or a URL."""
+        if written.isdigit():
+            return cls(int(written))
+        url = httpx.URL(written if "//" in written else f"//{written}")
+        return cls(url.port or (443 if url.scheme == "https" else 80), url.host, url.scheme)
+
+
+class EtcdNeedsLogin(NotChecked):
+    """An etcd with users refuses an anonymous request, as its newer releases do for the list of members."""
+
+    def __init__(self, at: Address) -> None:
+        how = (
+            "name it as `etcd` in the entry, with etcd_username and etcd_password in the account; "
+            "for --from, set ETCDCTL_ENDPOINTS, ETCDCTL_USER and ETCDCTL_PASSWORD"
+        )
+        super().__init__(f"etcd on {at.host} lists its members only after a login", how)
+        self.at = at
+        """The address with the scheme that has answered."""
+
+
+def addresses(service: Service, key: str) -> list[Address]:
+    """Return the addresses that a key of the entry lists."""
+    return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
+
+
+def inside(target: Any, server: Instance, *words: str) -> str:
+    """Return a command's output in a server's own container or machine; empty where the place offers none."""
+    if (parts := Abilities(target).parts) and parts[server.component].place in (CONTAINERS, MACHINES):
+        with suppress(PlatformError):
+            return str(target.output_of(server, list(words), 5))
+    return ""
+
+
+def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Row]:
+    """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
+    errors: list[httpx.HTTPError] = []
+    for scheme in [at.scheme] if at.scheme else _schemes(service, product):
+        base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
+        try:
+            with _client(service, product, base) as api:
+                return {path: _page(api, method, path, service, product) for path in paths}
+        except httpx.TimeoutException:
+            raise
+        except httpx.HTTPError as error:
+            if "CERTIFICATE" in str(error) or "ALERT" in str(error):
+                needs = f"{product}_ca.crt" if "VERIFY" in str(error) else f"{product}_cert and {product}_key"
+                raise NotChecked(f"TLS to {base} fails: {one_line(error)}", f"add {needs} to the account") from None
+            if isinstance(error, httpx.ConnectError) and "SSL" not in str(error):
+                raise
+            errors.append(error)
+    raise errors[0]
+
+
+def ask_etcd_as_user(service: Service, at: Address, path: str) -> Row:
+    """Log in to etcd once, and return the JSON of a path. Like etcdctl, check the name in its certificate."""
+    if at.scheme == "http" and service.has("etcd_cert"):
+        raise NotChecked(f"etcd on {at.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert")
+    login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
+    how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
+    refused = partial(NotChecked, grant=how)
+    with (
+        passwords.login(login["name"], login["password"], (at.host, at.port), refused),
+        _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api,
+    ):
+        try:
+            answer = api.post("/v3/auth/authenticate", json=login)
+        except httpx.ConnectError as error:
+            how = "give `etcd` a name that its certificate has"
+            raise NotChecked(f"no login to etcd on {at.host}: {one_line(error)}", how) from None
+        with suppress(ValueError, LookupError, TypeError):
+            answer = api.post(path, headers={"Authorization": answer.json()["token"]})
+            if answer.is_success:
+                return dict(answer.json())
+        if not answer.is_client_error:
+            raise httpx.DecodingError(f"status {answer.status_code}")
+        raise refused(f"etcd on {at.host} refuses the login")
+
+
+def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
+    context = _trust(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname |= checks_name
+    return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False)
+
+
+def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Row:
+    """Send the login only to a server that asks for it."""
+    answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
+    needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
+    refused, url = partial(NotChecked, grant=f"give the account a valid {needs}"), api.base_url
+    if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
+        account = service.value(login[0]), service.value(login[1])
+        with passwords.login(*account, (url.host, url.port or 0), refused):
+            answer = api.request(method, path, auth=account, extensions=patroni_login.guarded(url, service))
+            if answer.status_code == httpx.codes.UNAUTHORIZED:
+                raise refused(f"{url} refuses the login")
+    if product == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
+        raise EtcdNeedsLogin(Address.of(str(api.base_url)))
+    if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
+        raise refused(f"{url} refuses the login")
+    if answer.is_client_error:  # a 503 still has the page
+        raise httpx.DecodingError(f"status {answer.status_code}")
+    try:
+        return dict(answer.json())
+    except (ValueError, TypeError):
+        raise httpx.DecodingError(f"status {answer.status_code} without JSON") from None
+
+
+def _schemes(service: Service, product: str) -> tuple[str, ...]:
+    """An API that has a CA of its own never gets its login in plain text."""
+    if service.has(f"{product}_ca.crt"):
+        return ("https",)
+    return ("https", "http") if service.ca_file else ("http", "https")
+
+
+def _trust(service: Service, product: str) -> ssl.SSLContext:
+    """Accept any name from the user's own CA, as for the database servers, which are asked by their addresses."""
+    context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), service.files
+    try:
+        trusted = service.value(f"{product}_ca.crt") or service.value("ca.crt") or system_certificates()
+        context.load_verify_locations(cadata=trusted)
+        context.check_hostname = _is_public(trusted)
+        if certificate := files.get(f"{product}_cert"):
+            context.load_cert_chain(certificate, files.get(f"{product}_key"), password="")
+    except (OSError, ValueError, TypeError) as error:
+        raise NotChecked(
+            f"the files for TLS cannot be used: {one_line(error)}", "name PEM files without a passphrase"
+        ) from None
+    return context
+
+
+def _is_public(trusted: str) -> bool:
+    with suppress(PlatformError):
+        return trusted.strip() == system_certificates().strip()
+    return False
+
+
+@dataclass(frozen=True)
+class PatroniPages:
+    """Reads one Patroni's status, its view of the cluster and its configuration; nothing if it does not answer."""
+
+    at: Address
+    is_a_guess: bool = False
+    """Whether it is only the usual port. At a shared address, that may be another program's."""
+
+    def __call__(self, servers: Postgresql, server: Instance) -> dict[str, Row]:
+        return self.read(servers._target, servers.service, server, *_PAGES)
+
+    def read(self, target: Deployment, service: Service, server: Instance, *paths: str) -> dict[str, Row]:
+        """Ask from this machine, or else in the server's own place."""
+        refusal = None
+        try:
+            with suppress(httpx.HTTPError):
+                if direct := self._from_here(target, server):
+                    return ask(service, "patroni", direct, *paths)
+        except NotChecked as error:
+            refusal = error
+        if not self.at.host:
+            with suppress(ValueError, TypeError):
+                words = "python3", "-c", _INSIDE, f"localhost:{self.at.port}", *paths
+                return dict(json.loads(inside(target, server, *words)))
+        if refusal:
+            raise refusal
+        return {}
+
+    def _from_here(self, target: Deployment, server: Instance) -> Address | None:
+        if self.at.host:
+            return self.at
+        forwarded = Abilities(target).forwarded(server, self.at.port)
+        is_shared = sum(each.address == server.address for each in target.instances(server.component)) > 1
+        if self.is_a_guess and is_shared and not forwarded:
+            return None
+        return Address(forwarded or self.at.port, server.address, self.at.scheme)

@@ -1,0 +1,151 @@
+"""Says whether the etcd behind Patroni keeps its quorum when a database server's machine dies."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+
+import httpx
+
+from chaosblink.components.deployment import Abilities
+from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexamined
+from chaosblink.instances import Instance, Service
+from chaosblink.platforms.file.place_keys import CLUSTER, CONTAINERS
+from chaosblink.products.postgresql.failover.apis import (
+    Address,
+    EtcdNeedsLogin,
+    addresses,
+    ask,
+    ask_etcd_as_user,
+    inside,
+)
+from chaosblink.products.postgresql.failover.takeover import dies_with, is_loopback
+from chaosblink.products.postgresql.readings import Row
+from chaosblink.products.postgresql.server import Postgresql
+
+_PORT, _MEMBERS = 2379, "/v3/cluster/member/list"
+_INSIDE = """import http.client as h, json, socket, struct, sys
+from urllib.parse import urlsplit
+def get(at, method, path):
+    link = h.HTTPConnection(at, timeout=1); link.request(method, path); return json.load(link.getresponse())
+def health(member):
+    try: return get(urlsplit(member['clientURLs'][0]).netloc, 'GET', '/health')['health'] == 'true'
+    except (KeyError, ConnectionRefusedError): return False
+    except Exception: return None
+peers = [row[2].split(':') for row in map(str.split, open('/proc/net/tcp')) if row[3] == '01']
+host = next(socket.inet_ntoa(struct.pack('=I', int(ip, 16))) for ip, port in peers if int(port, 16) == int(sys.argv[1]))
+members = get(host + ':' + sys.argv[1], 'POST', sys.argv[2])['members']
+print(json.dumps([host, [[each, health(each)] for each in members if not each.get('isLearner')]]))"""
+"""It asks the etcd to which a container is connected, because its network may be out of this machine's reach."""
+
+
+@dataclass(frozen=True)
+class _Voter:
+    name: str
+    host: str
+    is_healthy: bool | None
+    """None if this machine gets no answer at all, as behind a firewall."""
+
+
+def quorum(servers: Servers) -> Found:
+    """Yield each server without whose machine too few voters are left."""
+    if _is_kubernetes(servers):
+        yield Unexamined("whether Kubernetes' API, which is Patroni's store, outlives a whole node")
+        return
+    voters = servers.read(_voters, servers.leader)
+    needed = len(voters) // 2 + 1
+    down = "".join(f", and {each.name} is down" for each in voters if each.is_healthy is False)
+    for one in sorted(servers.answers, key=lambda one: one == servers.leader):
+        left = [each for each in voters if each.is_healthy is not False and not dies_with(servers, one, each.host)]
+        if len(left) < needed:
+            why = f"etcd needs {needed} of {len(voters)} members{down}, but {len(left)} would outlive {one.name}"
+            yield why if one == servers.leader else Risk(why)
+        elif one == servers.leader and sum(bool(each.is_healthy) for each in left) < needed:
+            if _is_apart(servers, voters):
+                continue
+            silent = ", ".join(each.name for each in left if not each.is_healthy)
+            raise NotChecked(f"etcd on {silent} does not answer", "run this on a machine that reaches every member")
+
+
+def _is_kubernetes(servers: Servers) -> bool:
+    """With Kubernetes as its store, each Patroni keeps its member's record in an annotation of its pod."""
+    record = Abilities(servers.component._target).annotations(servers.leader).get("status", "")
+    return "etcd" not in servers.entry and '"api_url"' in record
+
+
+def _is_apart(servers: Servers, voters: list[_Voter]) -> bool:
+    """Return whether etcd has a quorum in containers or pods of its own. A member is healthy only with a quorum."""
+    if _place(servers.component) not in (CLUSTER, CONTAINERS) or not any(each.is_healthy for each in voters):
+        return False
+    return not any(dies_with(servers, servers.leader, each.host) for each in voters)
+
+
+def _place(servers: Postgresql) -> str:
+    return str(parts[servers.name].place) if (parts := Abilities(servers._target).parts) else ""
+
+
+def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
+    """Ask the entry's `etcd`, or else the one that the primary's container uses, or the servers' usual port."""
+    service, hosts = servers.service, {one.address for one in servers.instances() if one.address}
+    if not service.has("etcd") and _place(servers) == CONTAINERS and (found := _seen_inside(servers, leader)):
+        return found
+    usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
+    with ThreadPoolExecutor(9) as pool:
+        for at, said in _lists(service, pool, usual):
+            if members := [each for each in said.get("members", ()) if not each.get("isLearner")]:
+                return list(pool.map(partial(_voter, service, at, said["header"].get("member_id")), members))
+    if service.has("etcd"):
+        how = "check that address; if etcd demands a client certificate, add etcd_cert and etcd_key to the account"
+        raise NotChecked("no etcd lists its members at the entry's `etcd`", how)
+    how = "name a member, as in `etcd: https://etcd1:2379` in the entry, or in ETCDCTL_ENDPOINTS for --from"
+    raise NotChecked("no etcd was found", f"{how}; with another store, turn this rule off")
+
+
+def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
+    """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
+    try:
+        yield from pool.map(partial(_members, service), addresses(service, "etcd") or usual)
+    except EtcdNeedsLogin as refusal:
+        if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
+            raise
+        with suppress(httpx.HTTPError):
+            yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS)
+
+
+def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:
+    """Return nothing for a member on the loopback, which may be in this container or in one that shares its network."""
+    with suppress(ValueError):
+        asked, members = json.loads(inside(servers._target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
+        found = [_placed(each, asked, is_healthy) for each, is_healthy in members]
+        return [] if any(is_loopback(each.host) for each in found) else found
+    return []
+
+
+def _members(service: Service, at: Address) -> tuple[Address, Row]:
+    with suppress(httpx.HTTPError):
+        return at, ask(service, "etcd", at, _MEMBERS, method="POST")[_MEMBERS]
+    return at, {}
+
+
+def _placed(member: Row, asked: str, is_healthy: bool | None) -> _Voter:
+    """A lone member often calls itself localhost."""
+    peer = Address.of(member["peerURLs"][0]).host
+    host = asked if is_loopback(peer) else peer
+    return _Voter(member.get("name", host), host, is_healthy)
+
+
+def _voter(service: Service, asked: Address, asked_id: str, member: Row) -> _Voter:
+    """The member that was asked may be behind a forwarded port. One that never started has no address for clients."""
+    down = _placed(member, asked.host, False)
+    if not member.get("clientURLs"):
+        return down
+    at = Address.of(member["clientURLs"][0])
+    door = asked if member["ID"] == asked_id else replace(at, host=down.host) if is_loopback(at.host) else at
+    try:
+        return replace(down, is_healthy=ask(service, "etcd", door, "/health")["/health"].get("health") == "true")
+    except httpx.HTTPError as error:
+        return down if "refused" in str(error) and not is_loopback(at.host) else replace(down, is_healthy=None)

@@ -1,0 +1,320 @@
+"""Patroni's race for the leader's key, after `is_healthiest_node` in ha.py of its versions 3.0 and 4.1."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+from functools import cached_property
+
+from chaosblink.components.rules import Assumed, Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql.description import PATRONI, STANDBYS
+from chaosblink.products.postgresql.failover import etcd, known
+from chaosblink.products.postgresql.failover.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
+from chaosblink.products.postgresql.failover.standby_names import StandbyNames
+from chaosblink.products.postgresql.failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
+from chaosblink.products.postgresql.readings import ADMINISTRATOR, Row, answering
+from chaosblink.products.postgresql.waits import PATRONI as DEFAULTS
+from chaosblink.products.postgresql.waits import PATRONI_PORT
+
+_MOST_LAG = 1 << 20
+"""The default of maximum_lag_on_failover, in bytes."""
+_SYNCHRONOUS = ("sync_standby", "quorum_standby")
+_RETAG = "unless it must never lead, remove the tag from its patroni.yml, and reload Patroni there"
+_NAME_THE_API = (
+    "see that Patroni runs, and name its port or URL as `patroni_api`; "
+    "if it demands a client certificate, add patroni_cert and patroni_key to the account"
+)
+
+
+class Patroni(Manager):
+    """It is read through the API of every member."""
+
+    name = PATRONI
+
+    @cached_property
+    def _pages(self) -> dict[Instance, dict[str, Row]]:
+        """The pages of each server's own Patroni. One answer is enough to find the APIs of the other members."""
+        if self.servers.is_endpoint:
+            raise NotChecked("Patroni's API is not behind the endpoint", ADMINISTRATOR)
+        running = [one for one in answering(self.servers) if self.state(one).manager]
+        named, pages = addresses(self.servers.component.service, "patroni_api"), dict[Instance, Row]()
+        for at in named or [Address(PATRONI_PORT)]:
+            pages |= self._read(PatroniPages(at, not named), running[:1] if at.host else running)
+        if not pages:
+            raise next(iter(self.servers.gaps), NotChecked("Patroni's API does not answer", _NAME_THE_API))
+        members = next(iter(pages.values()))["/cluster"].get("members", [])
+        for one in running:
+            if one not in pages and (url := self._among(members, one).get("api_url")):
+                at = Address.of(url)
+                pages |= self._read(PatroniPages(replace(at, host="") if is_loopback(at.host) else at), [one])
+        return pages
+
+    def _read(self, reader: PatroniPages, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
+        """Assign each answer by its server's start time, so that another cluster's API never counts."""
+        started, found = {self.state(one).own["started"]: one for one in answering(self.servers)}, {}
+        for pages in self.servers.each(reader, asked).values():
+            with suppress(KeyError, ValueError, TypeError):
+                found[started[datetime.fromisoformat(pages["/patroni"]["postmaster_start_time"])]] = pages
+        return found
+
+    def _status(self, server: Instance) -> Row:
+        if server not in self._pages:
+            raise NotChecked(f"Patroni's API does not answer on {server.name}", _NAME_THE_API)
+        return self._pages[server]["/patroni"]
+
+    @property
+    def _members(self) -> list[Row]:
+        return list(next(iter(self._pages.values()))["/cluster"]["members"])
+
+    @cached_property
+    def _config(self) -> Row:
+        """The dynamic configuration. Each data directory has a copy, which may be a cycle older."""
+        try:
+            return next(iter(self._pages.values()))["/config"]
+        except NotChecked:
+            if copy := self.state(self.servers.leader).patroni_file:
+                return dict(json.loads(copy))
+            raise
+
+    def _among(self, members: list[Row], server: Instance, name: str = "") -> Row:
+        """Return a server's member by its name or else by its address; empty if it has none."""
+        if not name and server not in self.servers.leaders:
+            with suppress(NotChecked, ConnectionError):
+                name = super().name_of(server)
+        if named := [each for each in members if each["name"] == name or server.is_at(each["name"])]:
+            return named[0]
+        ports = server.port, server.own_port
+        there = [each for each in members if each.get("port") in ports and is_on(server, each.get("host", ""))]
+        if server in self.servers.leaders:
+            there += [each for each in members if each["role"] == "leader"]
+        return min(there, key=lambda each: each.get("port") != server.port, default={})
+
+    def _member(self, server: Instance) -> Row:
+        name = self._status(server)["patroni"].get("name", "") if server in self._pages else ""
+        return self._among(self._members, server, name)
+
+    def _is_at_least(self, server: Instance, *version: int) -> bool:
+        return tuple(map(int, re.findall(r"\d+", self._status(server)["patroni"]["version"]))) >= version
+
+    @property
+    def _is_quorum(self) -> bool:
+        asked = str(self._config.get("synchronous_mode")).lower() == "quorum"
+        return asked and self._is_at_least(next(iter(self._pages)), 4)
+
+    @property
+    def _is_synchronous(self) -> bool:
+        return _is_on(self._config.get("synchronous_mode")) or self._is_quorum
+
+    def watching(self) -> Found:
+        for one in answering(self.servers):
+            if not self.state(one).manager:
+                yield Risk(f"Patroni has no session on {one.name}", "start Patroni there, which may restart PostgreSQL")
+        if _is_on(self._config.get("pause")):
+            yield Finding("Patroni is paused", self.servers.if_healthy(self._to_resume()))
+
+    def _to_resume(self) -> str:
+        """When it resumes, Patroni demotes a primary that lacks the key."""
+        with suppress(NotChecked, LookupError):
+            if self._member(self.servers.leader).get("role") == "leader":
+                return f"when the maintenance is over, {self._patronictl('resume')}"
+        return "resume it only when Patroni lists the primary as its leader, or it will demote that server"
+
+    def _patronictl(self, verb: str, *options: str) -> str:
+        """Return a step that names this cluster, because patronictl would take its caller's default.
+
+        Patroni sets cluster_name to its scope. No reading shows the group that Citus needs besides.
+        """
+        leader = self.servers.leader
+        settings = self.state(leader).settings
+        if re.fullmatch(r"\w[\w.-]*", settings["cluster_name"]) and not self._has_citus(leader):
+            return f"run `{' '.join(('patronictl', verb, settings['cluster_name'], *options))}` on {leader.name}"
+        return f"use patronictl's {' '.join((verb, *options))} for the scope and any Citus group of {leader.name}"
+
+    def _has_citus(self, server: Instance) -> bool:
+        return any(name.startswith("citus.") for name in self.state(server).settings)
+
+    def quorum(self) -> Found:
+        for one in self._pages:
+            if self._is_cut_off(one):
+                yield Risk(f"Patroni on {one.name} does not reach its store", "repair that connection")
+        yield from etcd.quorum(self.servers)
+
+    def _is_cut_off(self, server: Instance) -> bool:
+        now = self.state(server).own["now"].timestamp()
+        return bool(
+            now - self._status(server).get("dcs_last_seen", now) > int(self._config.get("ttl", DEFAULTS["ttl"]))
+        )
+
+    def objection(self, standby: Instance) -> Finding | None:
+        return self._limitation(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
+
+    def _limitation(self, standby: Instance) -> Finding | None:
+        """Return why a standby neither runs for leader nor votes."""
+        if not self.state(standby).manager:
+            return Finding("has no Patroni")
+        if not self._member(standby) and len(self._members) >= len(self.servers.answers):
+            self.state(standby).setting("primary_conninfo")  # without it, the member may only be unrecognized
+        if not self._member(standby) or self._is_cut_off(standby):
+            return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
+        if tag := self._tag(standby, "nofailover", "failover_priority", 3, 2):
+            return Finding(f"has the tag {tag}", _RETAG)
+        if self._status(standby).get("watchdog_failed"):
+            return Finding("cannot use the watchdog that it requires", "give Patroni's user a working watchdog device")
+        return None
+
+    def _tag(self, standby: Instance, flag: str, priority: str, *since: int) -> str:
+        """Return the tag that excludes a standby. The flag overrules the priority, which older versions ignore."""
+        tags = self._status(standby).get("tags", {})
+        if tags.get(flag) is not None:
+            return flag if tags[flag] else ""
+        is_zero = self._is_at_least(standby, *since) and int(tags.get(priority, 1)) <= 0
+        return f"{priority}: {tags[priority]}" if is_zero else ""
+
+    def _lag(self, standby: Instance) -> int:
+        """The primary was read first, so writes in between never count as lag."""
+        wal = self._status(standby)["xlog"]
+        has = max(wal.get("received_location") or 0, wal.get("replayed_location") or 0)
+        return int(self.state(self.servers.leader).rows("pg_current_wal_flush_lsn()")[0]["at"] - has)
+
+    def _why_behind(self, standby: Instance) -> Finding | None:
+        if (lag := self._lag(standby)) > (most := int(self._config.get("maximum_lag_on_failover", _MOST_LAG))):
+            fix = "find out what slows its replication; a higher limit would let a failover lose more"
+            return Finding(f"is {lag:,} bytes behind, but maximum_lag_on_failover is {most:,}", fix)
+        own, latest = self._status(standby).get("timeline") or 0, self._member(self.servers.leader).get("timeline", 0)
+        if _is_on(self._config.get("check_timeline")) and own < latest:
+            return Finding(f"is not on timeline {latest}, and check_timeline is on")
+        return None
+
+    def _why_not_trusted(self, standby: Instance) -> Finding | None:
+        """Return why Patroni cannot be sure that a standby has every commit."""
+        if not self._is_synchronous:
+            return None
+        voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS]
+        if self._is_quorum and voters:
+            needed = len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[STANDBYS]).needed + 1
+            votes = sum(not self._limitation(one) and self.name_of(one) in voters for one in self.standbys)
+            fix = "give each standby that may not lead the tag nosync, and reload Patroni there"
+            return Finding(f"gets {votes} of the {needed} votes that it needs", fix) if votes < needed else None
+        if self.name_of(standby) in voters:
+            return None
+        if tag := self._tag(standby, "nosync", "sync_priority", 4, 1):
+            return Finding(f"has the tag {tag}, but only a synchronous standby may lead", _RETAG)
+        return Finding("is not a synchronous standby")
+
+    def promotion(self) -> Found:
+        return ()  # pre_promote is not understood, and the watchdog is a test of the candidates
+
+    def _file(self, server: Instance) -> Rewind | None:
+        return self.servers.read(rewind, server) if self.state(server).patroni_file else None
+
+    def not_understood(self) -> Found:
+        yield from super().not_understood()
+        section = self._config.get("postgresql") or {}
+        yield from known.PATRONI_DYNAMIC.others(self._config)
+        yield from known.of_patroni(section)
+        yield from known.PATRONI_STATUS.others(next(iter(self._pages.values()))["/cluster"])
+        for one, pages in self._pages.items():
+            yield from known.PATRONI_STATUS.others(pages["/patroni"], one.name)
+            if one in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
+                yield NotUnderstood("nostream", one.name, "it has only the WAL that was archived")
+        if self._has_citus(self.servers.leader):
+            yield NotUnderstood("citus", why="the other groups are not read")
+        files = {one.name: self._file(one) for one in self.candidates}
+        yield from (each for file in files.values() if file for each in file.not_understood)
+        if unread := [name for name, file in files.items() if not file]:
+            yield Assumed(f"patroni.yml of {', '.join(unread)}, which was not read, has no pre_promote")
+        if self.runs_scripts():
+            yield Unexamined("what Patroni's callbacks do")
+
+    def runs_scripts(self) -> bool:
+        in_files = (file.has_callbacks for file in map(self._file, self.candidates) if file)
+        return bool((self._config.get("postgresql") or {}).get("callbacks")) or any(in_files)
+
+    def following(self) -> Found:
+        for one in self.standbys:
+            if not self.state(one).manager:
+                yield Finding(f"{one.name} has no Patroni to redirect it", "start Patroni there")
+
+    def rejoining(self) -> Found:
+        leader = self.servers.leader
+        if not (own := self._file(leader)):
+            yield Unexamined("what the primary's patroni.yml says about a rewind")
+            own = Rewind()
+        section = (self._config.get("postgresql") or {}) | own.settings
+        if section.get(COPIES):
+            return
+        if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_AFTER_FAILURE):
+            fix = "give it that in the primary's database postgres, as pg_rewind's manual describes"
+            yield Finding(f"Patroni's rewind user {own.user} lacks {own.lacks}", fix)
+        if not own.settings.get(USES_REWIND, True):
+            yield Finding(
+                f"patroni.yml of {leader.name} turns {USES_REWIND} off", "turn it on, and reload Patroni there"
+            )
+        elif not section.get(USES_REWIND):
+            fix = f"{self._patronictl('edit-config', '--set postgresql.use_pg_rewind=true')}, which needs no restart"
+            price = "a rewind discards the writes that only the old primary has"
+            yield Finding(
+                "Patroni's dynamic configuration lacks use_pg_rewind", self.servers.if_healthy(f"{fix}; {price}")
+            )
+        yield from self.without_hints()
+
+    def strangers(self) -> list[str]:
+        known = {self._member(one).get("name") for one in self.servers.answers}
+        surplus = max(0, len(self._members) - len(self.servers.answers))
+        return [each["name"] for each in self._members if each["name"] not in known][:surplus]
+
+    def name_of(self, standby: Instance) -> str:
+        return str(self._member(standby).get("name") or super().name_of(standby))
+
+    def announced(self, server: Instance) -> tuple[str, int] | None:
+        member = self._member(server)
+        return (member["host"], member.get("port", server.port)) if "host" in member else None
+
+    def why_commits_hang(self, successor: Instance) -> Finding | None:
+        if not self._is_synchronous:
+            fix = f"let Patroni's synchronous_mode manage it, and remove {STANDBYS} from the parameters"
+            found = super().why_commits_hang(successor)
+            return found and found._replace(fix=f"add a standby that it names, or {fix}")
+        if self._would_hang:
+            fix = "add a standby; without the strict mode, a lone primary would confirm commits that it alone has"
+            return Finding("synchronous_mode_strict is on, but a new primary has no standby", fix)
+        return None
+
+    @property
+    def _would_hang(self) -> bool:
+        return _is_on(self._config.get("synchronous_mode_strict")) and len(self.standbys) + self.servers.unlisted < 2
+
+    def to_synchronous(self) -> str:
+        """Only a synchronous standby may then lead, so each one that Patroni could pick must be a candidate."""
+        if self._is_synchronous:
+            return "synchronous_mode is on, so give Patroni a standby that keeps up and has no tag nosync"
+        if _is_on(self._config.get("pause")) or self._would_hang or self.strangers():
+            return (
+                "turn on synchronous_mode only when Patroni is not paused and the file names every member; "
+                "its strict form also needs two standbys"
+            )
+        streaming = {row["application_name"] for row in self.senders}
+        direct = [one for one in self.standbys if self.name_of(one) in streaming]
+        picked = [one for one in direct if not self._tag(one, "nosync", "sync_priority", 4, 1)]
+        late = any(one in self.unfit or self.why_slow(one) or self._lag(one) > CAUGHT_UP for one in picked)
+        if not picked or late or any(map(has_stalled, self.senders)):
+            return (
+                "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "
+                "and put the tag nosync only on those that do not"
+            )
+        if any(row["state"] is None for row in self.senders):
+            return (
+                "turn on Patroni's synchronous_mode, but not while a standby has stalled; "
+                "for the command, ask again with an account that has pg_monitor"
+            )
+        return f"{self._patronictl('edit-config', '--set synchronous_mode=true')}, which needs no restart"
+
+
+def _is_on(value: object) -> bool:
+    return str(value).lower() in ("on", "true", "yes", "1")

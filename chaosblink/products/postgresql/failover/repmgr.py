@@ -1,0 +1,351 @@
+"""repmgrd's election, after `do_election` in repmgrd-physical.c of repmgr 5."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import PurePosixPath
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import readings, server_files
+from chaosblink.products.postgresql.failover import known
+from chaosblink.products.postgresql.failover.apis import CONNECT_S
+from chaosblink.products.postgresql.failover.takeover import Manager, dies_with, leads_elsewhere
+from chaosblink.products.postgresql.readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
+from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.products.postgresql.server_files import Connection
+
+_DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
+    repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s,
+    EXISTS (TABLE repmgr.voting_term) AS has_term"""
+_OFF_THE_PATH = r"""
+SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
+    substring(CASE WHEN pg_read_file(process || '/comm', 0, 7, true) = 'repmgrd' THEN
+        encode(pg_read_binary_file(process || '/environ', 0, 1000000, true), 'escape')
+    END, $$(?:^|\\000)PATH=([^\\]*)\\000$$) path,
+    unnest(string_to_array(path, ':')) folder
+HAVING bool_and(folder ~ '^/' AND (pg_stat_file(folder || '/' || %s, true)).size IS NULL)"""
+"""It has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
+_IS_MISSING = "SELECT WHERE (pg_stat_file(%s, true)).size IS NULL"
+_OF_THE_SHELL = re.compile(
+    r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
+)
+"""Words that need no search."""
+_COMMANDS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
+_USUAL = {
+    "promote_command": (("repmgr",), "promote"),
+    "follow_command": (("repmgr",), "follow"),
+    "service_promote_command": (("pg_ctl", "pg_ctlcluster"), "promote"),
+}
+_RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
+_REGISTER = "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
+_STALLED_S = 15
+"""Seconds beyond its interval after which a repmgrd that has not seen its upstream counts as hung."""
+_MISSED_S = 2
+"""Seconds beyond its interval after which it may have missed a check."""
+
+
+@dataclass(frozen=True, repr=False)
+class _Node:
+    """What one standby knows. Its commands and connection strings may hold secrets."""
+
+    daemon: Row
+    records: dict[int, Row]
+    written: dict[str, str]
+    missing: dict[str, str]
+    """For each setting that names a file which does not exist, that file."""
+    path: str
+    """Where its repmgr.conf is."""
+
+    @property
+    def record(self) -> Row:
+        return self.records.get(self.daemon["id"], {})
+
+    def has_not_seen_upstream(self, seconds: int) -> bool:
+        """Return whether repmgrd's last contact is so many seconds older than its interval."""
+        interval = self.written.get("monitor_interval_secs", "")
+        return bool((self.daemon["last_seen_s"] or 0) > seconds + (int(interval) if interval.isdecimal() else 2))
+
+    @property
+    def conf(self) -> dict[str, str]:
+        if not self.written:
+            raise NotChecked("repmgr.conf cannot be read", f"name its path as `repmgr_conf`, and {ADMINISTRATOR}")
+        return self.written
+
+
+@dataclass(frozen=True)
+class _NodeReader:
+    database: str
+
+    def __call__(self, servers: Postgresql, server: Instance) -> _Node:
+        user, _, password = readings._strongest(servers)
+        try:
+            with readings._reading(servers, server, (user, self.database, password)) as link:
+                [daemon], records = readings._rows(link, _DAEMON), readings._rows(link, "SELECT * FROM repmgr.nodes")
+                by_id = {row["node_id"]: row for row in records}
+                paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
+                reads_files = bool(readings._rows(link, ALLOWED, [READ_FILE]))
+                path, conf = server_files.repmgr_conf(servers._target, server, link, reads_files, *paths)
+                if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
+                    daemon["id"] = int(conf["node_id"])
+                return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
+        except psycopg.OperationalError as error:
+            if re.search("permission denied|pg_hba.conf", str(error)):
+                raise NotChecked("the account may not connect to repmgr's database", ADMINISTRATOR) from None
+            raise
+
+
+def _words(command: str) -> list[str]:
+    """Return a command's words without its variables."""
+    with suppress(ValueError):
+        return [word for word in shlex.split(command.replace("--config-file=", "-f ")) if "=" not in word]
+    return []
+
+
+def _program(command: str) -> str:
+    """Return the only program of a command; empty if it has several."""
+    words = _words(command)
+    return PurePosixPath(words[0]).name if words and not re.search(r"[;|]|(?<!>)&", command) else ""
+
+
+def _is_usual(name: str, command: str) -> bool:
+    """Return whether one of repmgrd's commands is absent, or is the one that repmgr's manual suggests."""
+    programs, verb = _USUAL.get(name, ((), ""))
+    return not command or (_program(command) in programs and verb in _words(command))
+
+
+def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield each command whose program, script or repmgr.conf does not exist, and a wrong data_directory."""
+    with suppress(NotChecked, KeyError):
+        if readings._rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
+            yield "data_directory", version
+    for name in _COMMANDS:
+        words = _words(conf.get(name, ""))
+        takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
+        if (bare := re.match(r"[a-z][\w.-]*(?=\s|$)", conf.get(name, ""))) and not _OF_THE_SHELL.fullmatch(bare[0]):
+            with suppress(NotChecked):
+                if readings._rows(link, _OFF_THE_PATH, bare[0]):
+                    yield name, f"{bare[0]} on repmgrd's PATH"
+        for before, path in zip(["", *words], words, strict=False):
+            if before in ("", takes) and re.fullmatch(r"/[\w./-]+", path):
+                with suppress(NotChecked):
+                    if readings._rows(link, _IS_MISSING, path):
+                        yield name, path
+
+
+def _place(record: Row) -> tuple[str, int]:
+    options = conninfo_to_dict(record["conninfo"])
+    return str(options.get("hostaddr") or options.get("host") or "localhost"), int(options.get("port") or 5432)
+
+
+class Repmgr(Manager):
+    """It is read on the standbys, because they decide."""
+
+    name = REPMGR
+
+    @cached_property
+    def _nodes(self) -> dict[Instance, _Node]:
+        sessions = (row for one in answering(self.servers) for row in self.state(one).rows("pg_stat_activity"))
+        reader = _NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
+        asked = [one for one in self.servers.followers if self.servers.answers[one].role]
+        self.servers.each(reader, asked)
+        return {one: self.servers.read(reader, one) for one in asked}
+
+    @property
+    def _active(self) -> list[Row]:
+        return [row for node in list(self._nodes.values())[:1] for row in node.records.values() if row["active"]]
+
+    @property
+    def _primary(self) -> Row:
+        return next((row for row in self._active if row["type"] == "primary"), {})
+
+    def _is_manual(self, standby: Instance) -> bool:
+        return self._nodes[standby].conf.get("failover") != "automatic"
+
+    def _why_idle(self, standby: Instance) -> Finding | None:
+        """Return why a standby's repmgrd would not act."""
+        node, name = self._nodes[standby], standby.name
+        if not node.daemon["runs"] and (unregistered := self._why_unregistered(standby)):
+            return Finding(f"repmgrd does not run on {name}, which {unregistered.why}", unregistered.fix)
+        if not node.daemon["runs"] or not self.state(standby).manager:
+            return Finding(f"repmgrd has no session on {name}", self.servers.if_healthy("start repmgrd there"))
+        if node.daemon["paused"]:
+            return Finding(f"repmgrd is paused on {name}", self.servers.if_healthy(self._to_unpause()))
+        if node.has_not_seen_upstream(_STALLED_S):
+            fix = "look for the cause in its log, and restart repmgrd only when it can reach the primary"
+            return Finding(f"repmgrd on {name} has not seen its upstream for over {_STALLED_S} s", fix)
+        if self._is_manual(standby):
+            fix = f"set failover=automatic, with a promote_command and a follow_command, {_RELOAD}"
+            return Finding(f"repmgr's failover is manual on {name}", self.servers.if_healthy(fix))
+        return None
+
+    def _to_unpause(self) -> str:
+        """The command acts on all nodes, and one that has lost sight of the primary then starts a failover."""
+        if blind := [one.name for one, node in self._nodes.items() if node.has_not_seen_upstream(_MISSED_S)]:
+            return f"unpause it only when repmgrd on {', '.join(blind)} sees its upstream, or it may promote a standby"
+        return f"when the maintenance is over, {self._repmgr(next(iter(self._nodes)), 'service unpause')}"
+
+    def _repmgr(self, standby: Instance, words: str) -> str:
+        """Return a step that names this cluster's file, because repmgr would take the first that it finds."""
+        node = self._nodes[standby]
+        path = node.path if node.path.startswith("/") else node.record.get("config_file", "")
+        if re.fullmatch(r"/[\w./-]+", path):
+            return f"run `repmgr -f {path} {words}` on {standby.name}"
+        return f"use repmgr's {words} with the repmgr.conf of {standby.name}"
+
+    def _why_unregistered(self, standby: Instance) -> Finding | None:
+        """repmgrd may refuse to start with such a record. Registering names the primary as the upstream."""
+        node = self._nodes[standby]
+        if node.daemon["id"] in (None, -1):
+            return None
+        if not node.record:
+            why = "has no record in repmgr"
+        elif node.record["type"] != "standby":
+            why = f"is registered as a {node.record['type']} in repmgr"
+        elif not node.record["active"]:
+            why = "is marked inactive in repmgr"
+        else:
+            return None
+        fix = "give it a node_id of its own, and register it with the --upstream-node-id of the server that it follows"
+        is_its_own = not node.record or node.record["node_name"] == node.written.get("node_name")
+        streams = any(row["application_name"] == node.written.get("node_name") for row in self.senders)
+        if is_its_own and streams and node.record != self._primary:
+            fix = self._repmgr(standby, "standby register --force")
+        return Finding(
+            why, self.servers.if_healthy(fix + ("" if node.daemon["runs"] else ", then start repmgrd there"))
+        )
+
+    def watching(self) -> Found:
+        idle = {one: why for one in self._nodes if (why := self._why_idle(one))}
+        return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
+
+    def quorum(self) -> Found:
+        """A standby must see most of the primary's direct followers, and one node in the primary's location."""
+        if not self._nodes:
+            return
+        if not self._primary:
+            yield Finding("repmgr has no record of an active primary", "register the primary again with --force")
+            return
+        if not all(node.daemon["has_term"] for node in self._nodes.values()):
+            why = "the table repmgr.voting_term is empty, so repmgrd holds no election"
+            yield Finding(why, "register the primary again with --force")
+        voters = [row for row in self._active if self._is_direct(row)]
+        seen = [row for row in voters if self._outlives_primary(row)]
+        if voters and 2 * len(seen) <= len(voters):
+            gone = ", ".join(row["node_name"] for row in voters if row not in seen)
+            fix = "run each of them on a machine of its own, or unregister one that is gone for good"
+            yield Finding(f"without {gone}, repmgrd sees only {len(seen)} of its {len(voters)} voters", fix)
+        elif seen and all(row["location"] != self._primary["location"] for row in seen):
+            why = f"no other node is in the primary's location {self._primary['location']}, so repmgrd assumes a split"
+            yield Finding(why, "add a witness or a standby in that location")
+
+    def _is_direct(self, record: Row) -> bool:
+        streams = any(row["application_name"] == record["node_name"] for row in self.senders)
+        return streams or record["upstream_node_id"] == self._primary.get("node_id")
+
+    def _outlives_primary(self, record: Row) -> bool:
+        if any(node.daemon["id"] == record["node_id"] for node in self._nodes.values()):
+            return True
+        if record["type"] != "witness":
+            return any(row["application_name"] == record["node_name"] for row in self.senders)
+        try:
+            socket.create_connection(_place(record), CONNECT_S).close()
+        except ConnectionRefusedError:
+            return False
+        except OSError:
+            return self._has_spare_session()
+        return not dies_with(self.servers, self.servers.leader, _place(record)[0])
+
+    def _has_spare_session(self) -> bool:
+        """Return whether the primary has more sessions of repmgrd than there are servers: a witness keeps one too."""
+        rows = self.state(self.servers.leader).rows("pg_stat_activity")
+        sessions = sum(row["sessions"] for row in rows if row["application_name"] == "repmgr")
+        return bool(sessions > len(answering(self.servers)) + self.servers.unlisted)
+
+    def objection(self, standby: Instance) -> Finding | None:
+        node = self._nodes[standby]
+        if unregistered := self._why_unregistered(standby):
+            return unregistered
+        if not node.daemon["runs"] or not node.record:
+            return Finding("has no repmgrd")
+        if node.record["priority"] <= 0:
+            return Finding("has priority 0 in repmgr", f"unless it must never lead, raise the priority {_REGISTER}")
+        return None if self._is_direct(node.record) else Finding("follows another standby")
+
+    def promotion(self) -> Found:
+        """The standbys wait for the winner, even if it never acts. With equal WAL, priority and then id decide."""
+        records = {one: self._nodes[one].record for one in self.candidates}
+        for place, one in enumerate(sorted(records, key=lambda x: (-records[x]["priority"], records[x]["node_id"]))):
+            commands = (self._command(one, name) for name in _COMMANDS if name != "follow_command")
+            for found in filter(None, [idle] if (idle := self._why_idle(one)) else commands):
+                yield Risk(*found) if place else found
+
+    def following(self) -> Found:
+        for one in self.standbys:
+            record = self._nodes[one].record
+            must_move = set(self.candidates) - {one} and (not record or self._is_direct(record))
+            if must_move and (found := self._why_idle(one) or self._command(one, "follow_command")):
+                yield found
+
+    def _command(self, standby: Instance, name: str) -> Finding | None:
+        """Say what is wrong with one of repmgrd's commands. A message never quotes it."""
+        node, fix = self._nodes[standby], f"correct it {_RELOAD}"
+        if not (command := node.conf.get(name)):
+            return None
+        if name in node.missing:
+            return Finding(f"{name} of {standby.name} needs {node.missing[name]}, which does not exist", fix)
+        words, program = _words(command), _program(command)
+        is_empty = "validation" not in name and (program in ("true", "echo", ":") or "--dry-run" in words)
+        if program == "false" or is_empty:
+            return Finding(f"{name} of {standby.name} cannot do its job", fix)
+        return None
+
+    def runs_scripts(self) -> bool:
+        return any(
+            conf.get("event_notification_command") or not _is_usual("promote_command", conf.get("promote_command", ""))
+            for conf in (self._nodes[one].conf for one in self.candidates)
+        )
+
+    def not_understood(self) -> Found:
+        yield from super().not_understood()
+        for one in (each for each in self.standbys if self._nodes[each].daemon["runs"]):
+            node, its = self._nodes[one], self.state(one)
+            yield from known.of_repmgr(node.conf, one.name)
+            must_move = bool(set(self.candidates) - {one})
+            for name in _COMMANDS:
+                is_run = must_move if name == "follow_command" else one in self.candidates
+                if is_run and not _is_usual(name, node.conf.get(name, "")) and not self._command(one, name):
+                    yield NotUnderstood(name, one.name, "it is not the usual command")
+            if "data_directory" in node.missing:
+                yield NotUnderstood("data_directory", one.name, "repmgr.conf names a folder without a database")
+            if must_move and its.settings.get("primary_slot_name") and not node.record.get("slot_name"):
+                yield NotUnderstood("primary_slot_name", one.name, "repmgr does not create it on a new primary")
+            if self._primary and leads_elsewhere(
+                *_place(self._primary), self.servers.leader, self.state(self.servers.leader), one
+            ):
+                yield NotUnderstood("conninfo", self.servers.leader.name, "repmgrd may watch another server")
+            if node.conf.get("event_notification_command"):
+                yield Unexamined("what repmgr's event_notification_command does")
+        if sum(row["type"] == "primary" for row in self._active) > 1:
+            yield NotUnderstood("active_primaries", why="repmgr has records of several")
+
+    def rejoining(self) -> Found:
+        return self.without_hints()
+
+    def strangers(self) -> list[str]:
+        known = {node.daemon["id"] for node in self._nodes.values()}
+        standbys = [row for row in self._active if row["type"] == "standby"]
+        surplus = max(0, len(standbys) - len(self.servers.followers))
+        return [row["node_name"] for row in standbys if row["node_id"] not in known][:surplus]
+
+    def announced(self, server: Instance) -> tuple[str, int] | None:
+        return _place(self._nodes[server].record)

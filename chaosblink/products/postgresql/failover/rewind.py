@@ -1,0 +1,79 @@
+"""Reads what a server's own patroni.yml says about a promotion and a rewind. Patroni's API does not show that file."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from pathlib import PurePosixPath
+
+import psycopg
+import yaml
+
+from chaosblink.components.rules import NotChecked, NotUnderstood
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import readings
+from chaosblink.products.postgresql.failover import known
+from chaosblink.products.postgresql.readings import Row
+from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.products.postgresql.server_files import Connection
+from chaosblink.system import yaml_files
+
+USES_REWIND, COPIES = "use_pg_rewind", "remove_data_directory_on_diverged_timelines"
+COPIES_AFTER_FAILURE = "remove_data_directory_on_rewind_failure"
+_PLACES = ("../patroni", "/etc/patroni/config", "/etc/patroni/patroni", "/etc/patroni", "/home/postgres/postgres")
+"""Beside the data directory, and where the packages and Spilo have it."""
+_FILE = """SELECT text, current_setting('data_directory') AS data
+    FROM unnest(ARRAY['.yml', '.yaml']) ending, pg_read_file(%s || ending, 0, 1000000, true) text WHERE text <> ''"""
+_FUNCTIONS = [
+    "pg_ls_dir(text, boolean, boolean)",
+    "pg_stat_file(text, boolean)",
+    "pg_read_binary_file(text)",
+    "pg_read_binary_file(text, bigint, bigint, boolean)",
+]
+_ROLE = """SELECT ARRAY(SELECT name FROM unnest(%s::text[]) name WHERE NOT has_function_privilege(oid, name, 'execute'))
+    AS denied FROM pg_roles WHERE rolname = %s AND rolcanlogin"""
+
+
+@dataclass(frozen=True)
+class Rewind:
+    """The file's settings, which overrule the dynamic ones. None of its secrets is kept."""
+
+    settings: Row = field(default_factory=dict)
+    user: str = ""
+    lacks: str = ""
+    """What that user would need."""
+    not_understood: tuple[NotUnderstood, ...] = ()
+    has_callbacks: bool = False
+
+
+def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
+    """Return None if the file is not found, or has a form of its own."""
+    account, _, password = readings._strongest(servers)
+    with (
+        suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
+        readings._reading(servers, server, (account, "postgres", password)) as link,
+    ):
+        if not (section := _section(link)):
+            return None
+        settings = {key: section[key] for key in (USES_REWIND, COPIES, COPIES_AFTER_FAILURE) if key in section}
+        strange = tuple(known.of_patroni(section, server.name))
+        found = Rewind(settings, not_understood=strange, has_callbacks=bool(section.get("callbacks")))
+        user = section.get("authentication", {}).get("rewind", {}).get("username")
+        if not user or section.get("database", "postgres") != "postgres":  # the rights there are not read
+            return found
+        if not (roles := readings._rows(link, _ROLE, _FUNCTIONS, user)):
+            return replace(found, user=user, lacks="a role that may log in")
+        denied = ", ".join(roles[0]["denied"])
+        return replace(found, user=user, lacks=denied and f"EXECUTE on {denied}")
+    return None
+
+
+def _section(link: Connection) -> Row:
+    """Return the section `postgresql` of the file that names this server's data directory."""
+    for place in _PLACES:
+        with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
+            for file in readings._rows(link, _FILE, place):
+                section = yaml_files.load(file["text"])["postgresql"]
+                if PurePosixPath(section["data_dir"]) == PurePosixPath(file["data"]):
+                    return dict(section)
+    return {}

@@ -1,0 +1,264 @@
+"""The rules for the six steps of a failover (docs/reference/rules.md)."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from chaosblink.components.rules import (
+    SUCCESSOR,
+    TAKEOVER,
+    Assumed,
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Present,
+    Risk,
+    Servers,
+    Step,
+    Successor,
+    Unexamined,
+    rule,
+)
+from chaosblink.discovery.members import is_own_address, is_tied_to
+from chaosblink.products.postgresql import pgbouncer
+from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.failover.patroni import Patroni
+from chaosblink.products.postgresql.failover.repmgr import Repmgr
+from chaosblink.products.postgresql.failover.takeover import Manager
+from chaosblink.products.postgresql.readings import RELOAD, answering, behind_service, state
+
+KILL = "postgresql-primary-kill"
+_ADMIT = f"add a replication line for that server above any that rejects it, and run {RELOAD} there"
+
+
+def manager_of(servers: Servers) -> Manager:
+    """Return the manager that has a session on the servers."""
+    found = {its.manager for its in servers.each(state, answering(servers)).values()}
+    return next((kind for kind in (Patroni, Repmgr) if kind.name in found), Manager)(servers)
+
+
+def _with_candidates(servers: Servers) -> Manager:
+    """Return the manager for a later step, which is left out if no server can be chosen."""
+    if servers.is_endpoint or not (found := manager_of(servers)).candidates:
+        raise NotApplicable
+    return found
+
+
+@rule(
+    "postgresql-manager",
+    TAKEOVER,
+    "Patroni or repmgrd is ready to promote a standby",
+    effect="automatic failover will not work",
+    fix="start it, on the primary first",
+    experiment=KILL,
+    step=Step.NOTICE,
+)
+def manager(servers: Servers) -> Found:
+    if (found := manager_of(servers)).name:
+        yield Present(found.name)
+    elif servers.had:  # it is then reported as gone
+        return
+    yield from found.watching()
+
+
+@rule(
+    "postgresql-quorum",
+    TAKEOVER,
+    "The managers can decide without the primary's machine",
+    effect="no standby will be promoted when that machine dies",
+    fix="run etcd on three machines; add a new member as a learner, which cannot cost the quorum",
+    experiment=KILL,
+    step=Step.NOTICE,
+)
+def quorum(servers: Servers) -> Found:
+    if servers.is_endpoint:
+        raise NotApplicable
+    return manager_of(servers).quorum()
+
+
+def members(servers: Servers) -> Found:
+    if servers.is_endpoint or not servers.parts:
+        raise NotApplicable
+    yield Present("the list of servers")
+    if servers.had:  # a watched command may have added a standby
+        return
+    if not servers.leaders:
+        raise NotApplicable
+    if len(strangers := manager_of(servers).strangers()) > servers.unlisted:
+        yield f"the list of servers lacks {', '.join(strangers)}"
+    elif servers.unlisted:
+        yield Unexamined("the unlisted servers")
+
+
+@rule(
+    "postgresql-candidate",
+    TAKEOVER,
+    "A standby may be promoted",
+    effect="no standby can take over in time",
+    fix="keep one standby up to date, and allow its promotion",
+    experiment=KILL,
+    step=Step.CHOOSE,
+)
+def candidate(servers: Servers) -> Found:
+    if not (found := manager_of(servers)).candidates:
+        servers.need_all_listed()
+        yield from found.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
+        return
+    if not servers.component.service.entrances:
+        cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
+        yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
+    if not found.name:
+        yield Unexamined("the tests of PostgreSQL's failover manager")
+    if restoring := [one.name for one in found.candidates if found.state(one).settings.get("restore_command")]:
+        yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
+    yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
+    if all(map(found.why_slow, found.candidates)):
+        servers.need_all_listed()
+        yield from (Risk(*why) for one in found.candidates if not found.why_stuck(one) and (why := found.why_slow(one)))
+
+
+@rule(
+    "postgresql-promotion",
+    TAKEOVER,
+    "The manager can promote the standby that it chooses",
+    effect="that standby may win the election, and then stay a standby",
+    fix="correct the manager's settings there",
+    experiment=KILL,
+    step=Step.PROMOTE,
+)
+def promotion(servers: Servers) -> Found:
+    found = _with_candidates(servers)
+    yield from filter(None, map(found.why_stuck, found.candidates))  # it still receives WAL, so it may win
+    yield from found.promotion()
+
+
+@rule(
+    "postgresql-understood",
+    TAKEOVER,
+    "Every setting and state that bears on a failover is understood",
+    effect="a failover may not go as predicted",
+    fix="prove a failover on a test installation",
+    experiment=KILL,
+    step=Step.PROMOTE,
+)
+def understood(servers: Servers) -> Found:
+    return _with_candidates(servers).not_understood()
+
+
+@rule(
+    "postgresql-spare-standby",
+    SUCCESSOR,
+    "A new primary has enough standbys for its commits",
+    effect="commits will hang until the old primary is back",
+    fix=f"have enough standbys, list all of that server's peers in its {STANDBYS}, and run {RELOAD} there",
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def spare_standby(servers: Servers) -> Found:
+    found = _with_candidates(servers)
+    return filter(None, map(found.why_commits_hang, found.candidates))
+
+
+@rule(
+    "postgresql-writable",
+    SUCCESSOR,
+    "A new primary takes writes",
+    effect="the new primary will refuse writes",
+    fix=f"run `ALTER SYSTEM SET default_transaction_read_only = off;` and {RELOAD} there",
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def writable(servers: Servers) -> Found:
+    found, name = _with_candidates(servers), "default_transaction_read_only"
+    if found.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
+        for one in found.candidates:
+            if (its := found.state(one)).settings[name] == "on":
+                yield Finding(f"{name} is on for {one.name}", its.on_command_line(name))
+
+
+@rule(
+    "postgresql-followers",
+    SUCCESSOR,
+    "The other standbys can follow a new primary",
+    effect="a standby will not follow the new primary",
+    fix=_ADMIT,
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def followers(servers: Servers) -> Found:
+    if len((found := _with_candidates(servers)).standbys) < 2:
+        raise NotApplicable
+    yield from found.following()
+    yield from filter(None, (found.why_stuck(one) for one in found.standbys if one not in found.candidates))
+    for successor in found.candidates:
+        yield from filter(None, (found.why_refused(one, successor) for one in found.standbys if one != successor))
+
+
+@rule(
+    "postgresql-service",
+    SUCCESSOR,
+    "The clients' address leads to the primary",
+    effect="clients may not reach the primary",
+    fix="correct that address (`service` in a platform file), or the proxy behind it",
+    experiment=KILL,
+    step=Step.REACH,
+)
+def service(servers: Servers) -> Found:
+    entrances = servers.component.service.entrances
+    if servers.is_endpoint or not servers.parts or not entrances:
+        raise NotApplicable
+    yield Present("the service")
+    if wrong := list(_astray(servers)):
+        yield from wrong
+    else:
+        yield from _following(servers, entrances)
+
+
+def _astray(servers: Servers) -> Found:
+    """Yield why the clients' address does not lead to the primary now."""
+    leader = servers.leader
+    for reached in servers.read(behind_service, leader):
+        if "error" in reached:
+            yield f"the service does not answer ({reached['error']})"
+        elif reached["standby"]:
+            yield "the service leads to a standby"
+        elif reached["identity"] != servers.answers[leader].identity and not servers.had:  # a migration may move it
+            yield f"the service leads to another primary than {leader.name}"
+
+
+def _following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
+    """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
+    leader, found = servers.leader, manager_of(servers)
+    listed = [one for one in servers.answers if any(is_own_address(one, *each) for each in entrances)]
+    may_move = not found.name  # an unknown manager may take the address along
+    if is_tied_to(leader, entrances) and not may_move:
+        fix = "name a proxy that follows the primary, or list every server in `service`"
+        yield Finding(f"the service is the address of {leader.name} itself", fix)
+    elif len(listed) == len(entrances) > 1:
+        with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
+            if lacking := [one.name for one in found.candidates if one not in listed]:
+                yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
+    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not found.runs_scripts():
+        fix = (
+            "point its `host` at a proxy or a name that follows the primary; "
+            "if a program rewrites it, prove that on a test installation, and name this rule in `rules_off`"
+        )
+        yield Finding(f"the service is a PgBouncer that connects only to {leader.name}, also after a failover", fix)
+    else:
+        yield Assumed("the clients' address follows a new primary")
+
+
+@rule(
+    "postgresql-rejoin",
+    SUCCESSOR,
+    "The old primary can become a standby",
+    effect="the old primary may be unable to rejoin",
+    fix=_ADMIT,
+    experiment="postgresql-primary-isolate",
+    step=Step.REJOIN,
+)
+def rejoin(servers: Servers) -> Found:
+    found = _with_candidates(servers)
+    yield from found.rejoining()
+    yield from filter(None, (found.why_refused(servers.leader, one) for one in found.candidates))

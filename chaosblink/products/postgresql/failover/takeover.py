@@ -1,0 +1,289 @@
+"""What any failover manager needs of the servers. Patroni and repmgr add their own tests."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from functools import cached_property
+from ipaddress import ip_address, ip_network
+
+from psycopg.conninfo import conninfo_to_dict
+
+from chaosblink.components import names
+from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, NotUnderstood, Servers, Unexamined
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.failover import known
+from chaosblink.products.postgresql.failover.standby_names import StandbyNames
+from chaosblink.products.postgresql.readings import HBA, IN_TURN, RELOAD, Row, State, application, state
+from chaosblink.products.postgresql.server import _why_asynchronous
+
+CAUGHT_UP = 1 << 20
+"""Bytes of WAL that a standby may lack when commits begin to wait for it."""
+_CONFIRMS_S, _REPORTS_S = 2, 15
+"""Seconds within which a standby replies: to new WAL, and with the default wal_receiver_status_interval."""
+LIMITS = (
+    "max_connections",
+    "max_prepared_transactions",
+    "max_locks_per_transaction",
+    "max_wal_senders",
+    "max_worker_processes",
+)
+"""A standby pauses by itself when it replays a higher value than its own. Resuming then shuts it down."""
+_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_name", "_time", "_xid", "_lsn"))
+"""A standby pauses by itself at its target, and resuming then promotes it. A promotion before it shuts it down."""
+
+
+class Manager:
+    """A manager that cannot be read, such as an operator. It is expected to promote the standby with most WAL."""
+
+    name = ""
+
+    def __init__(self, servers: Servers) -> None:
+        self.servers = servers
+
+    def state(self, server: Instance) -> State:
+        return self.servers.read(state, server)
+
+    @property
+    def standbys(self) -> list[Instance]:
+        """The followers that are in service."""
+        return [one for one in self.servers.followers if not self.servers.answers[one].trouble]
+
+    @property
+    def senders(self) -> list[Row]:
+        """The primary's rows of pg_stat_replication. Without pg_monitor, they have only the names."""
+        return self.state(self.servers.leader).rows("pg_stat_replication")
+
+    @cached_property
+    def unfit(self) -> dict[Instance, Finding]:
+        """Why each follower that cannot be chosen is left out."""
+        absent = Finding("is not in service")
+        found = {one: self.objection(one) if one in self.standbys else absent for one in self.servers.followers}
+        return {one: why._replace(why=f"{one.name} {why.why}") for one, why in found.items() if why}
+
+    @property
+    def candidates(self) -> list[Instance]:
+        """The standbys that pass every test. Which of them has most WAL is decided at the moment of the failure."""
+        return [one for one in self.standbys if one not in self.unfit]
+
+    def watching(self) -> Found:
+        """Yield what keeps the managers from acting on the primary's loss."""
+        how = "if another manager fails over, prove that on a test installation, and name this rule in `rules_off`"
+        raise NotChecked("neither Patroni nor repmgrd has a session on the servers", how)
+
+    def quorum(self) -> Found:
+        """Yield why the managers cannot decide without the primary's machine."""
+        raise NotApplicable
+
+    def objection(self, _standby: Instance) -> Finding | None:
+        """Return why the manager would not choose a standby that is in service."""
+        return None
+
+    def promotion(self) -> Found:
+        """Yield why a chosen standby is not promoted."""
+        raise NotApplicable
+
+    def following(self) -> Found:
+        """Yield why the manager cannot point a standby to the new primary."""
+        return ()
+
+    def rejoining(self) -> Found:
+        """Yield why an old primary with WAL of its own cannot become a standby."""
+        yield Unexamined("whether the old primary is rewound")
+
+    def runs_scripts(self) -> bool:
+        """Return whether a failover calls the user's own scripts, which may redirect a pooler."""
+        return False
+
+    def not_understood(self) -> Found:
+        """Yield the settings and states that no rule judges."""
+        for one in self.standbys:
+            rows = self.state(one).rows("pg_settings")
+            changed = {x["name"]: x["changed"] for x in rows if known.OF_REPLICATION.fullmatch(x["name"])}
+            for each in known.POSTGRESQL.others(changed, one.name):
+                if one in self.candidates or each.name in known.OF_FOLLOWERS:
+                    yield each
+        if not all(map(self.why_slow, self.candidates)):  # or else another rule objects
+            for one in self.candidates:
+                if self.state(one).rows("pg_is_wal_replay_paused()") and not self.why_stuck(one):
+                    yield NotUnderstood("paused_replay", one.name, "if it has paused itself, it cannot be promoted")
+
+    def strangers(self) -> list[str]:
+        """Return the standbys that the platform file lacks."""
+        replaying = [row["application_name"] for row in self.senders if row["is_standby"]]
+        if (surplus := len(replaying) - len(self.servers.followers)) <= 0:
+            return []
+        known = {self.name_of(one) for one in self.standbys}
+        return sorted(replaying, key=lambda name: name in known)[:surplus]
+
+    def name_of(self, standby: Instance) -> str:
+        """Return the application name under which a standby streams."""
+        its = self.state(standby)
+        named = conninfo_to_dict(its.setting("primary_conninfo")).get("application_name")
+        return str(named or its.settings["cluster_name"] or "walreceiver")
+
+    def announced(self, _server: Instance) -> tuple[str, int] | None:
+        """Return the host and the port to which the manager sends the standbys of this server."""
+        return None
+
+    def why_commits_hang(self, successor: Instance) -> Finding | None:
+        """Return why a server would lack synchronous standbys after its promotion."""
+        wanted = StandbyNames.of(self.state(successor).settings[STANDBYS])
+        others = [one for one in self.standbys if one != successor] if wanted.needed else []
+        left = self.servers.unlisted + (len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others)))
+        if left >= wanted.needed or _why_asynchronous(self.servers.read(application, successor)):
+            return None
+        return Finding(f"{STANDBYS} of {successor.name} waits for {wanted.needed}, but it would have {left}")
+
+    def loses_nothing(self) -> bool:
+        """Return whether every commit waits for at least one candidate."""
+        settings = self.servers.read(application, self.servers.leader)
+        wanted = StandbyNames.of(settings[STANDBYS])
+        others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
+        with suppress(NotChecked):
+            for name in map(self.name_of, self.candidates):
+                if name in others:
+                    others.remove(name)
+        return not _why_asynchronous(settings) and wanted.count(others) < wanted.needed
+
+    def to_synchronous(self) -> str:
+        """Return how to make commits wait for a standby. It has a command only if one standby may then fail."""
+        prompt = [one for one in self.candidates if not self.why_slow(one)]
+        streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
+        found = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
+        if len(found) < 2:
+            needed = "two standbys that keep up, may take over and have plain names"
+            return f"first have {needed}, or commits would hang when one is down"
+        others = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
+        if shared := [name for name in found if name.lower() in others]:
+            return f"first give the archiver or subscriber that streams as {shared[0]} an application_name of its own"
+        if restart := self.state(self.servers.leader).on_command_line(STANDBYS):
+            return restart
+        listed = ", ".join(f'"{name}"' for name in dict.fromkeys(found))
+        return (
+            f"unless a chart or an operator owns the setting, run `ALTER SYSTEM SET {STANDBYS} = 'ANY 1 ({listed})';` "
+            f"and {RELOAD} on {self.servers.leader.name}; commits then hang while all of those standbys are down. "
+            "Give each standby such a list of its peers, and reload it, or commits will not wait after a failover"
+        )
+
+    def why_slow(self, standby: Instance) -> Finding | None:
+        """Return why a standby has much to replay before it can lead."""
+        its = self.state(standby)
+        if stuck := self.why_stuck(standby):
+            return stuck
+        if (delay := its.settings.get("recovery_min_apply_delay", "0")) != "0":
+            return Finding(f"{standby.name} has a recovery_min_apply_delay of {delay}", "add a standby without a delay")
+        if its.rows("pg_is_wal_replay_paused()"):
+            # Only its log tells a person's pause from one for a limit that the primary has lowered again since.
+            fix = (
+                f"resume it only if the log of {standby.name} shows that a person paused it; "
+                "after a warning about insufficient parameter settings, raise that setting and restart it instead"
+            )
+            return Finding(f"{standby.name} has paused its replay", fix)
+        return None
+
+    def why_stuck(self, standby: Instance) -> Finding | None:
+        """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
+        its, primary = self.state(standby), self.state(self.servers.leader).settings
+        low = [name for name in LIMITS if int(its.settings[name]) < int(primary[name])]
+        targets = [name for name in _TARGETS if its.settings.get(name)]
+        if not (low or targets):
+            return None
+        causes = [f"its {name} is below the primary's" for name in low] + [f"it has a {name}" for name in targets]
+        steps = [f"raise {name} to {primary[name]}" for name in low] + [f"remove {name}" for name in targets]
+        does = "has paused its replay" if its.rows("pg_is_wal_replay_paused()") else "will stop its replay"
+        return Finding(
+            f"{standby.name} {does}, because {' and '.join(causes)}",
+            f"{' and '.join(steps)} on {standby.name}, and restart it, during which commits may wait for it; "
+            f"never resume its replay, which would {'shut it down' if low else 'promote it'}",
+        )
+
+    def why_refused(self, follower: Instance, successor: Instance) -> Finding | None:
+        """Return why one server could not stream from another."""
+        if (at := self.announced(successor)) and leads_elsewhere(*at, successor, self.state(successor), follower):
+            fix = "correct Patroni's connect_address and reload it, or repmgr's conninfo and register the node again"
+            return Finding(f"{self.name} announces {successor.name} at {at[0]} port {at[1]}", fix)
+        lines = self.state(successor).rows(HBA)
+        logins = self._logins(follower, successor)
+        if any(_admits(lines, *login) for login in logins):
+            return None
+        return Finding(f"pg_hba.conf of {successor.name} admits no replication from {follower.name}")
+
+    def _logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
+        """Return the users and addresses with which a server may come; either is empty where it is not known."""
+        is_primary = follower == self.servers.leader
+        with suppress(NotChecked):
+            name = self.name_of(successor if is_primary else follower)
+            if rows := [row for row in self.senders if row["application_name"] == name]:
+                if not is_primary:
+                    return [(row["usename"], row["address"] or "") for row in rows]
+                hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
+                own = [each for each in (*hosts, follower.address) if names.is_address(each)]
+                return [(rows[0]["usename"], "" if ip_address(each).is_loopback else each) for each in own] or [
+                    ("", "")
+                ]
+        return [("", "")]
+
+    def without_hints(self) -> Found:
+        """Yield a finding if pg_rewind would refuse the primary's data."""
+        settings, name = self.state(self.servers.leader).settings, self.servers.leader.name
+        if "on" not in (settings["wal_log_hints"], settings["data_checksums"]):
+            fix = f"set wal_log_hints = on everywhere, which needs a restart: {IN_TURN}"
+            yield Finding(
+                f"pg_rewind needs wal_log_hints or checksums, and {name} has neither", self.servers.if_healthy(fix)
+            )
+
+
+def is_caught_up(sender: Row) -> bool:
+    if sender["state"] != "streaming" or sender["lag"] is None:
+        return False
+    return sender["lag"] <= CAUGHT_UP and not has_stalled(sender)
+
+
+def has_stalled(sender: Row) -> bool:
+    """Return whether a standby has stopped replying. It counts as streaming until wal_sender_timeout."""
+    return bool((sender["silent_s"] or 0) > (_CONFIRMS_S if sender["lag"] else _REPORTS_S))
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether a host means another machine to each server that uses it."""
+    return host in ("localhost", "127.0.0.1", "::1", "0.0.0.0") or host.startswith("/")
+
+
+def is_on(server: Instance, host: str) -> bool:
+    return server.is_at(host) or (not names.is_address(host) and server.address in names.addresses(host))
+
+
+def dies_with(servers: Servers, server: Instance, host: str) -> bool:
+    """Return whether a host is a server's machine. If all servers share one, only processes can fail."""
+    return is_on(server, host) and not all(is_on(one, host) for one in servers.answers)
+
+
+def leads_elsewhere(host: str, port: int, server: Instance, its: State, follower: Instance) -> bool:
+    if is_loopback(host) and server.address != follower.address:
+        return True
+    return host == server.address and port not in (server.port, int(its.settings["port"]))
+
+
+def _admits(lines: list[Row], user: str, address: str) -> bool:
+    """Return whether pg_hba.conf may admit a standby. Groups, patterns and host names get the benefit of the doubt."""
+    for line in lines:
+        if line["error"] or "replication" not in line["database"]:
+            continue
+        is_named = bool({"all", user} & {*line["user_name"]})
+        if user and not is_named and not any(name.startswith(("+", "/")) for name in line["user_name"]):
+            continue
+        is_comparable = bool(address and line["netmask"])
+        if is_comparable and ip_address(address) not in ip_network(network_of(line), strict=False):
+            continue
+        if line["auth_method"] != "reject":
+            return True
+        if is_named and line["type"] == "host" and (is_comparable or line["address"] == "all"):
+            return False
+    return False
+
+
+def network_of(line: Row) -> str:
+    """Return the address of a line of pg_hba.conf, with its prefix."""
+    return f"{line['address']}/{int(ip_address(line['netmask'])).bit_count()}" if line["netmask"] else line["address"]

@@ -1,0 +1,66 @@
+"""Asks a PgBouncer at the clients' address which server it connects to. It never follows a failover by itself."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import Any, NamedTuple
+
+import psycopg
+from psycopg.rows import dict_row
+
+from chaosblink.components.rules import NotChecked, Servers
+from chaosblink.discovery.members import is_own_address
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql.server import Postgresql
+
+_CONSOLE = "pgbouncer"
+_SESSION = "SELECT pg_backend_pid(), inet_client_addr() IS NOT DISTINCT FROM inet_server_addr()"
+
+
+class _Upstream(NamedTuple):
+    """Where a PgBouncer sends the account's database."""
+
+    host: str
+    port: int
+    is_beside: bool
+    """Whether both are on one machine."""
+
+
+def is_tied_to_primary(servers: Servers) -> bool:
+    """Return whether the service is a PgBouncer that has the primary's own address.
+
+    That is sound if every machine has its own PgBouncer, and a floating address or a name chooses among them.
+    """
+    leader = servers.leader
+    if not (upstream := servers.read(_upstream, leader)):
+        return False
+    may_be_chosen = upstream.is_beside and any(one.address != leader.address for one in servers.followers)
+    return not may_be_chosen and is_own_address(leader, upstream.host, upstream.port)
+
+
+def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
+    """Return None unless PgBouncer answers at the address itself. A proxy in front of it may choose among several."""
+    place, (user, database, password) = (servers.service.address, servers.service.port), servers._account()
+    options = libpq.parameters(*place, user, database, password) | libpq.for_service(servers.service, *place)
+    with closing(libpq.connect(**options)) as link:
+        pid, is_beside = link.execute(_SESSION).fetchall()[0]
+        if pid == link.info.backend_pid:  # a pooler makes up its own
+            return None
+        reached = link.info.hostaddr, link.info.port
+    try:
+        clients, databases = _console(options, "SHOW CLIENTS", "SHOW DATABASES")
+    except psycopg.Error as error:
+        if "not allowed" in str(error):
+            why = "the service is a PgBouncer, and the account may not ask which server it connects to"
+            raise NotChecked(why, f"add {user} to its stats_users") from None
+        return None  # it is another pooler, or its console has other accounts
+    if any((row["local_addr"], row["local_port"]) == reached for row in clients):
+        for row in (row for row in databases if row["name"] == database and row["host"]):
+            return _Upstream(row["host"], row["port"], is_beside)
+    return None
+
+
+def _console(options: dict[str, Any], *commands: str) -> list[list[dict[str, Any]]]:
+    with closing(libpq.connect(**options | {"dbname": _CONSOLE, "target_session_attrs": "any"})) as link:
+        return [link.cursor(row_factory=dict_row).execute(each.encode()).fetchall() for each in commands]

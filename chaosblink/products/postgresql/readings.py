@@ -1,0 +1,177 @@
+"""Reads what PostgreSQL's conformance rules judge: catalogs and statistics, and the state of Patroni or repmgr."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+import psycopg
+from psycopg.rows import dict_row
+
+from chaosblink.components.rules import NotChecked, Servers
+from chaosblink.instances import ENDPOINT, Instance, one_line
+from chaosblink.products.postgresql import libpq, server_files
+from chaosblink.products.postgresql.description import PATRONI
+from chaosblink.products.postgresql.server import ROLE, Postgresql
+from chaosblink.products.postgresql.server_files import Connection
+
+Row = dict[str, Any]
+REPMGR = "repmgrd"
+ADMINISTRATOR = "add a superuser to the account as admin_username and admin_password"
+_REVEALS = "not for an application: it also reveals primary_conninfo, which may hold a password"
+BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_timeout = '2s'; SAVEPOINT reading"
+"""The server itself then refuses any write, and no setting stays in a pooler's session."""
+STUCK_S = 30
+"""Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
+IN_TURN = "one standby at a time, and the primary after a switchover"
+RELOAD = "`SELECT pg_reload_conf();`"
+HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
+_OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
+"""A managed service is not asked these, because it may refuse them."""
+QUERIES = {
+    "pg_settings": """SELECT name, current_setting(name) AS value, source,
+        CASE WHEN setting <> coalesce(boot_val, '') THEN setting END AS changed FROM pg_settings""",
+    "pg_stat_activity": """SELECT application_name, datname, count(*) AS sessions FROM pg_stat_activity
+        WHERE datname IS NOT NULL GROUP BY 1, 2""",
+    "pg_replication_slots": """SELECT * FROM pg_replication_slots
+        WHERE slot_type = 'logical' AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY slot_name""",
+    "pg_stat_archiver": """SELECT last_failed_wal FROM pg_stat_archiver
+        WHERE last_failed_time > coalesce(last_archived_time, '-infinity')""",
+    "pg_is_wal_replay_paused()": "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END",
+    "pg_ls_archive_statusdir()": f"""SELECT name FROM pg_ls_archive_statusdir(), pg_stat_archiver
+        WHERE name ~ 'ready$' AND greatest(modification, last_archived_time) < now() - interval '{STUCK_S} s'
+        LIMIT 1""",
+    HBA: """SELECT type, database, user_name, address, netmask, auth_method, line_number, error IS NOT NULL AS error
+        FROM pg_hba_file_rules() WHERE type IS DISTINCT FROM 'local'""",
+    HBA_IS_NEWER: """SELECT FROM pg_settings WHERE CASE WHEN name = 'hba_file'
+        THEN (pg_stat_file(setting, true)).modification > pg_conf_load_time() END""",
+    "pg_stat_replication": """SELECT application_name, usename, host(client_addr) AS address, state, sync_state,
+            CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - flush_lsn END AS lag,
+            replay_lsn IS NOT NULL AND pid IN (SELECT pid FROM pg_stat_activity WHERE datid IS NULL) AS is_standby,
+            extract(epoch FROM now() - (to_jsonb(sender) ->> 'reply_time')::timestamptz) AS silent_s
+        FROM pg_stat_replication sender ORDER BY 1""",
+    "pg_stat_wal_receiver": "SELECT sender_host FROM pg_stat_wal_receiver",
+    "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
+}
+"""By the view or function for which the account needs a right."""
+ALLOWED = "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
+"""Asked first, because every refusal would be an error in the server's log."""
+READ_FILE = "pg_read_file(text, bigint, bigint, boolean)"
+APPLICATION = """
+SELECT current_setting('synchronous_commit') AS synchronous_commit,
+    current_setting('synchronous_standby_names') AS synchronous_standby_names,
+    quote_ident(current_user) AS role, quote_ident(current_database()) AS database,
+    (SELECT source FROM pg_settings WHERE name = 'synchronous_commit') AS source,
+    ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
+        WHERE relpersistence = 'u' AND relkind = 'r'
+        ORDER BY EXISTS (SELECT FROM pg_constraint JOIN pg_class referenced ON referenced.oid = confrelid
+            WHERE conrelid = pg_class.oid AND confrelid <> conrelid AND referenced.relpersistence = 'u'), 1) AS unlogged
+"""
+"""An unlogged table that refers to another comes last, because it cannot be made logged before that one."""
+_OWN = "SELECT quote_ident(current_user) AS name, pg_postmaster_start_time() AS started, now()"
+_FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
+"""PgPool then sends a query where it sends writes."""
+
+
+@dataclass(frozen=True, repr=False)
+class State:
+    """One server's answers to the `QUERIES` that the account may ask. Its settings may hold secrets."""
+
+    own: Row
+    """The account's `name`, when the server `started`, and its time `now`."""
+    answers: dict[str, list[Row]]
+    patroni_file: str
+    """Patroni's copy of its dynamic configuration, if the account may read files."""
+
+    def rows(self, source: str) -> list[Row]:
+        """Return the rows of a query; NotChecked with the grant if it was not allowed."""
+        if source not in self.answers:
+            right = "EXECUTE ON FUNCTION" if source.endswith(")") else "SELECT ON"
+            raise NotChecked(f"the account may not read {source}", f"GRANT {right} {source} TO {self.own['name']}")
+        return self.answers[source]
+
+    def setting(self, name: str) -> str:
+        """Return a setting that not every account sees; NotChecked with the grant if this one does not."""
+        if name not in self.settings:
+            grant = f"GRANT pg_read_all_settings TO {self.own['name']} /* {_REVEALS} */"
+            raise NotChecked(f"the account may not read {name}", grant)
+        return self.settings[name]
+
+    def on_command_line(self, name: str) -> str:
+        """Return the fix for a setting on the command line, where ALTER SYSTEM has no effect; empty for others."""
+        is_there = any((row["name"], row["source"]) == (name, "command line") for row in self.rows("pg_settings"))
+        restart = f"which needs a restart: {IN_TURN}"
+        return f"remove {name} from the server's command line, {restart}" if is_there else ""
+
+    @cached_property
+    def settings(self) -> dict[str, str]:
+        return {row["name"]: row["value"] for row in self.rows("pg_settings")}
+
+    @property
+    def manager(self) -> str:
+        """The failover manager that keeps a session on the server; every account sees the names of sessions."""
+        names = [row["application_name"] or "" for row in self.rows("pg_stat_activity")]
+        return PATRONI if any(name.startswith(PATRONI) for name in names) else REPMGR if "repmgr" in names else ""
+
+
+@contextmanager
+def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
+    place = server.address, server.port
+    options = libpq.parameters(*place, *account) | libpq.for_service(servers.service, *place)
+    with closing(libpq.connect(**options)) as link:
+        link.execute(BEGIN)
+        yield link
+        link.execute("ROLLBACK")
+
+
+def _rows(link: Connection, query: str, *values: object) -> list[Row]:
+    try:
+        return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
+    except libpq.REFUSALS as error:
+        link.execute("ROLLBACK TO reading")
+        raise NotChecked(one_line(error), ADMINISTRATOR) from None
+
+
+def _strongest(servers: Postgresql) -> tuple[str, str, str]:
+    return servers._account(administrator=servers._has_administrator)
+
+
+def state(servers: Postgresql, server: Instance) -> State:
+    """Return a server's state, as the administrator sees it if there is one."""
+    account, answers = _strongest(servers), {}
+    with _reading(servers, server, account) as link:
+        functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
+        denied = set(functions) - {row["name"] for row in _rows(link, ALLOWED, functions)}
+        denied |= set(_OF_FAILOVER if servers.service.has(ENDPOINT) else ())
+        for source in (each for each in QUERIES if each not in denied):
+            with suppress(NotChecked):
+                answers[source] = _rows(link, QUERIES[source])
+        [own] = _rows(link, _OWN)
+        return State(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
+
+
+def application(servers: Postgresql, server: Instance) -> Row:
+    """Return what depends on the application's role and database."""
+    with _reading(servers, server, servers._account()) as link:
+        return _rows(link, APPLICATION)[0]
+
+
+def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
+    """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
+    place, reached = (servers.service.address, servers.service.port), []
+    options = libpq.parameters(*place, *servers._account()) | libpq.for_service(servers.service, *place)
+    try:
+        for _ in range(2):
+            with closing(libpq.connect(**options)) as link:
+                reached += link.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE.query).fetchall()
+    except psycopg.Error as error:
+        return [{"error": one_line(error)}]
+    return reached
+
+
+def answering(servers: Servers) -> list[Instance]:
+    """Return the servers that have said their role, the primary first."""
+    return sorted((one for one, said in servers.answers.items() if said.role), key=lambda x: x not in servers.leaders)

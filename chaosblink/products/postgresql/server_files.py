@@ -1,0 +1,73 @@
+"""Reads files on a PostgreSQL server: through SQL if the account may, and otherwise with a command on its host."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import psycopg
+
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql.failover.apis import inside
+from chaosblink.products.postgresql.failover.repmgr_conf import Files
+
+if TYPE_CHECKING:
+    from chaosblink.components.deployment import Deployment
+
+Connection = psycopg.Connection[Any]
+READ = "SELECT pg_read_file(%s, 0, 1000000, true)"
+_LIST = "SELECT ARRAY(SELECT pg_ls_dir(%s, false, false))"
+REPMGR_FILES = (
+    "../repmgr.conf",
+    "/opt/bitnami/repmgr/conf/repmgr.conf",
+    "/etc/repmgr.conf",
+    "/etc/repmgr/{}/repmgr.conf",
+)
+"""Beside the data directory, and where Bitnami's image and the packages have it; `{}` is PostgreSQL's version."""
+
+
+def patroni_configuration(link: Connection) -> str:
+    """Return the copy of its configuration that Patroni keeps in the data directory; empty if it is unreadable."""
+    with suppress(psycopg.Error):
+        [(text,)] = link.execute(READ, ["patroni.dynamic.json"]).fetchall()
+        return str(text or "")
+    return ""
+
+
+def repmgr_conf(
+    target: Deployment, server: Instance, link: Connection, reads_files: bool, *tried_first: str
+) -> tuple[str, dict[str, str]]:
+    """Return the path of a server's repmgr.conf, and its settings; both are empty if it is not found."""
+    version = link.info.server_version // 10_000
+    usual = [path.format(version) for path in REPMGR_FILES]
+    for path in (*filter(None, tried_first), *usual):
+        files = _through_sql(link) if reads_files else _through_shell(target, server)
+        settings = files.settings(path) or {}
+        if "node_id" in settings:
+            return path, settings
+    return "", {}
+
+
+def _through_sql(link: Connection) -> Files:
+    def ask(query: str, path: str) -> Any:
+        with suppress(psycopg.Error), link.transaction():  # an error must not spoil the caller's transaction
+            return link.execute(query, [path]).fetchall()[0][0]
+        return None
+
+    return Files(read=partial(ask, READ), names_in=partial(ask, _LIST))
+
+
+def _through_shell(target: Deployment, server: Instance) -> Files:
+    def output(program: str, path: str) -> str | None:
+        if not path.startswith("/"):
+            return None  # only PostgreSQL resolves a path from its data directory
+        script = f'{program} "$0" && echo .'  # the dot tells an empty file from a failure
+        printed = inside(target, server, "sh", "-c", script, path).rstrip()
+        return printed[:-1] if printed else None
+
+    def names_in(folder: str) -> list[str] | None:
+        listing = output("ls", folder)
+        return None if listing is None else listing.splitlines()
+
+    return Files(read=partial(output, "cat"), names_in=names_in)

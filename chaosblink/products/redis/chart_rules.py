@@ -1,0 +1,282 @@
+"""The rules for Redis, Valkey and Sentinel in manifests, and the values that repair Bitnami's charts and redis-ha."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.failover_rules import electors_of, misdirected
+from chaosblink.conformance.charts.release import Container, Value, Workload
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    Found,
+    Product,
+    Subject,
+    Unknown,
+    Values,
+    Wrong,
+    named,
+    rule,
+    size,
+)
+from chaosblink.report.chart_reading import FAIL_OVER
+
+KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
+_NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
+_USES_SENTINELS = re.compile(r"""(?i)\b26379\b|sentinels?(_?enabled)?["']?[=:] *["']?(true|yes|1)\b""")
+_NEEDED = re.compile(r"""(?im)(?:^[ \t]*|--)rename-command +["']?(SLAVEOF|CONFIG|CLIENT|MULTI|EXEC)\b""")
+"""The commands of the transaction with which Sentinel promotes a replica. It fails if one of them is unknown."""
+_LONGEST_WAIT_MS = 120_000
+"""The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
+_OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!rename-command|min-replicas|# End).")
+_BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
+
+
+def _repairs(pods: Workload) -> dict[str, Values]:
+    count = max(3, pods.replicas)
+    if pods.comes_from("redis-ha-statefulset.yaml"):
+        return {
+            "sentinels": {"replicas": count, "sentinel": {"quorum": count // 2 + 1}},
+            "replica": {"replicas": count, "redis": {"config": {"min-replicas-to-write": 1}}},
+            "volume": {"persistentVolume": {"enabled": True}},
+            "chart-budgets": {"podDisruptionBudget": {"maxUnavailable": 1}},
+        }
+    if not any(map(pods.comes_from, _BITNAMI)) or "/opt/bitnami/" not in pods.containers[0].everything:
+        return {}
+    budget = {"create": True, "maxUnavailable": 1, "minAvailable": ""}
+    sentinel = {"enabled": True, "quorum": count // 2 + 1}
+    watched = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
+    is_old = pods.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in pods.containers[0].mounts
+    is_old = is_old and "empty-dir" not in pods.volumes  # before version 19, the budget is a key of the top level
+    lease = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
+    with_sentinels: dict[str, Values] = {
+        "replica": {"replica": lease},
+        "volume": {"replica": {"persistence": {"enabled": True}}},
+        "chart-budgets": {"pdb": budget} if is_old else {"replica": {"pdb": budget}},
+        "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
+        "vault-injection": {"replica": {"automountServiceAccountToken": True}},
+    }
+    if _OWN_SETTINGS.search("\n".join(pods.containers[0].readable.values())):
+        del with_sentinels["replica"]  # it would replace the user's own `configuration`
+    return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
+
+
+PRODUCT = Product(
+    {"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
+    _repairs,
+    need_a_majority=("sentinel",),
+    images=("redis(-stack(-server)?)?", "valkey", "keydb"),
+)
+
+
+def _setting(server: Container, name: str) -> str | None:
+    """Return a setting's last value in the files, or in the options, which win."""
+    files = [content for path, content in server.readable.items() if path.endswith(".conf") and "sentinel" not in path]
+    found = re.findall(rf"(?im)^[ \t]*{name}[ \t]+(.*)$", "\n".join(files))
+    found += re.findall(rf"""--{name}["']? +["']?([^\s"']*)""", server.everything)
+    return found[-1].strip("\"' ") if found else None
+
+
+def _hidden(server: Container) -> Unknown | None:
+    """Say so if a server's settings come from a file or a script that the manifests lack."""
+    names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.words)) and not server.readable
+    source = server.unseen or ("its image" if names_a_file else "")
+    return Unknown(f"{server} gets its settings from {source}") if source else None
+
+
+def _is_cluster(server: Container) -> bool:
+    return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
+
+
+def _idle(server: Container) -> Wrong | Unknown | None:
+    """Say so if no other pod can reach a server or a Sentinel."""
+    if server.words[:1] == ["sleep"]:
+        return Wrong(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
+    binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
+    is_tunnelled = any(re.search("tunnel|proxy|envoy", box.image) for box in server.workload.containers)
+    if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
+        return _hidden(server) or Wrong(f"{server} binds only the loopback address", "add the pod's address to `bind`")
+    return HOLDS
+
+
+def _watched(release: Subject) -> Iterator[tuple[list[Container], list[Container]]]:
+    """Yield each set of servers that has a replica and Sentinels, and those Sentinels."""
+    for servers in release.sets("redis"):
+        if size(servers) > 1 and (sentinels := electors_of(release, servers, "sentinel")):
+            yield servers, sentinels
+
+
+@rule(
+    "redis-candidate",
+    FAIL_OVER,
+    "Redis has a replica, and Sentinels that promote it",
+    effect="Redis takes no writes for as long as its master is down",
+    fix="run three servers with Sentinels; if it is only a cache, turn this rule off",
+    experiment=KILL,
+)
+def candidate(release: Subject) -> Found:
+    for servers in release.sets("redis"):
+        values = next(filter(None, (release.repair(box.workload, "sentinels") for box in servers)), None)
+        if _is_cluster(servers[0]):
+            yield Unknown(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
+        elif size(servers) == 1:
+            yield Wrong(f"{named(servers)} has one server", values=values)
+        elif size(servers) and not electors_of(release, servers, "sentinel"):
+            yield Wrong(f"no Sentinel watches {named(servers)}", values=values)
+        elif all(_setting(box, "(?:replica|slave)-priority") == "0" for box in servers):
+            yield Wrong(f"every server of {named(servers)} has `replica-priority 0`", "raise the priority")
+        else:
+            yield HOLDS
+    for servers, sentinels in _watched(release):
+        yield from map(_idle, [*servers, *sentinels])
+        for server, name in ((box, name.upper()) for box in servers for name in _NEEDED.findall(box.everything)):
+            if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
+                why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
+                yield _hidden(sentinels[0]) or Wrong(why, "keep that command, and deny it to clients with an ACL")
+
+
+def _quorum(sentinel: Container) -> int:
+    found = re.search(r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.everything)
+    return int(found[1] or found[2]) if found else 0
+
+
+@rule(
+    "sentinel-quorum",
+    FAIL_OVER,
+    "The Sentinels agree on a failover in time, without one of them",
+    effect="no replica is promoted, or only after minutes",
+    fix="run at least three Sentinels, with a majority as their quorum",
+    experiment=ISOLATE,  # a kill spares the Sentinel in the master's pod
+)
+def quorum(release: Subject) -> Found:
+    for servers, sentinels in _watched(release):
+        waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
+        if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
+            why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
+            yield Wrong(why, "lower `down-after-milliseconds`, for example to 5000")
+        count, agreed = size(sentinels), _quorum(sentinels[0])
+        if count - 1 >= (needed := max(agreed, count // 2 + 1)):
+            yield HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _hidden(sentinels[0])
+            continue
+        lost = "pod" if sentinels[0].workload is servers[0].workload else "node"
+        why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {named(sentinels)}"
+        values = release.repair(sentinels[0].workload, "sentinels")
+        yield Wrong(f"{why}, but the master's {lost} can take one with it", values=values)
+
+
+def _password(box: Container, infix: str = "") -> Value | None:
+    """Return the password that Bitnami's scripts use. A file wins over a variable."""
+    if file := box.variable(f"(REDIS|VALKEY){infix}_PASSWORD_FILE"):
+        return box.files.get(file, Value(None, f"the file {file}"))
+    pattern = f"(REDIS|VALKEY){infix}_PASSWORD"
+    return next((one for name, one in box.variables.items() if re.fullmatch(pattern, name)), None)
+
+
+@rule(
+    "redis-masterauth",
+    FAIL_OVER,
+    "The replicas and the Sentinels have the master's password",
+    effect="nothing replicates, and nothing fails over",
+    fix="take all of these passwords from one Secret",
+    experiment=KILL,
+)
+def masterauth(release: Subject) -> Found:
+    for servers in (one for one in release.sets("redis") if size(one) > 1):
+        sentinels = electors_of(release, servers, "sentinel")
+        for server in servers:
+            yield _hidden(server)
+            written, sent = _setting(server, "requirepass"), _setting(server, "(?:master|primary)auth")
+            could_lead = bool(sentinels) or re.search("(replica|slave)of", server.everything)
+            is_literal = "$" not in f"{written}{sent}"
+            may_send = _hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
+            if written and could_lead and not may_send:
+                yield Wrong(f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password")
+            if written and sent not in (None, "", written) and not _setting(server, "masteruser") and is_literal:
+                yield Wrong(f"`requirepass` and `masterauth` of {server} differ")
+            for sentinel in sentinels if written else ():
+                if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
+                    yield Wrong(f"the Sentinels of {sentinel} have no `auth-pass`", "give them the master's password")
+            others = {"its `masterauth`": _password(server, "_(MASTER|PRIMARY)")}
+            if sentinels:
+                others["its Sentinel"] = _password(sentinels[0], "_(MASTER|PRIMARY)") or _password(sentinels[0])
+            yield from _compared(server, _password(server), others)
+
+
+def _compared(server: Container, own: Value | None, others: dict[str, Value | None]) -> Found:
+    for who, other in others.items():
+        if not own or not other or own.origin == other.origin or (own.text and own.text == other.text):
+            continue
+        if own.text is None and other.text is None:
+            yield Unexamined(f"whether {own.origin} and {other.origin} hold the same password")
+        else:
+            yield Wrong(f"{server} takes its password from {own.origin}, but {who} takes {other.origin}")
+
+
+@rule(
+    "redis-lone-master",
+    FAIL_OVER,
+    "A master without a replica stops taking writes",
+    effect="a master that is cut off acknowledges writes until the partition ends, and all of them are lost",
+    fix="set `min-replicas-to-write 1` and `min-replicas-max-lag 2`",
+    experiment=ISOLATE,
+)
+def lone_master(release: Subject) -> Found:
+    for server in (box for servers, _ in _watched(release) for box in servers):
+        if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
+            values = release.repair(server.workload, "replica")
+            yield _hidden(server) or Wrong(f"{server} has no `min-replicas-to-write`", values=values)
+        else:
+            yield HOLDS
+
+
+@rule(
+    "redis-spare-replica",
+    FAIL_OVER,
+    "A new master has enough replicas to take writes",
+    effect="after a failover, the new master refuses writes until the old one is back",
+    fix="add a server, or lower `min-replicas-to-write`",
+    experiment=KILL,
+)
+def spare_replica(release: Subject) -> Found:
+    for servers, _ in _watched(release):
+        if re.fullmatch("[1-9][0-9]?", needed := _setting(servers[0], _NEEDS_A_REPLICA) or ""):
+            why = f"a master of {named(servers)} needs {needed} of its {size(servers) - 1} replicas"
+            values = release.repair(servers[0].workload, "replica")
+            yield HOLDS if int(needed) <= size(servers) - 2 else Wrong(why, values=values)
+
+
+@rule(
+    "redis-persistence",
+    FAIL_OVER,
+    "Redis's data outlives its pod",
+    effect="a master that returns before the failover is empty, and its replicas copy that",
+    fix="put the data on a volume claim, with `appendonly yes`; if it is only a cache, turn this rule off",
+    experiment="redis-master-restart",
+)
+def persistence(release: Subject) -> Found:
+    for server in (box for servers, _ in _watched(release) for box in servers):
+        if not server.keeps():
+            values = release.repair(server.workload, "volume")
+            yield Wrong(f"the data of {server} is on no volume claim", values=values)
+        elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
+            yield Wrong(f"{server} has neither `appendonly` nor `save`")
+        else:
+            yield _hidden(server)
+
+
+@rule(
+    "redis-service",
+    FAIL_OVER,
+    "The clients' address follows Redis's master",
+    effect="writes reach a replica, which refuses them",
+    fix="make the client ask the Sentinels, or connect through a proxy that follows the master",
+    experiment=KILL,
+)
+def service(release: Subject) -> Found:
+    is_clustered = any(map(_is_cluster, release.of_kind("redis")))
+    for pods, wrong in () if is_clustered else misdirected(release, "redis", ""):
+        asks = any(one.kind == "sentinel" or "sentinel" in one.scheme for one in release.addresses[pods])
+        asks = asks or any(_USES_SENTINELS.search(box.everything) for box in pods.containers)
+        is_sentinel = any(box.kind == "sentinel" for box in pods.containers)
+        yield HOLDS if asks or is_sentinel else wrong

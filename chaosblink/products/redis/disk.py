@@ -1,0 +1,47 @@
+"""How disk faults reach Redis, which may write to its disk only every few minutes."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from chaosblink.components.disk import Disk
+from chaosblink.components.server import Library
+
+redis = Library("redis")
+_APPENDS = "`appendonly yes` (set it while the server runs: a restart with it can lose all data)"
+
+
+class RedisDisk(Disk):
+    """Without an append-only file, a full disk shows only in a snapshot."""
+
+    script = Path(__file__).with_name("disk.sh").read_text(encoding="utf-8")
+
+    def lacks(self) -> str:
+        with suppress(redis.RedisError, KeyError), self._server.client(self._instance) as client:
+            if (info := client.info())["aof_enabled"]:
+                return ""
+            if int(info["redis_version"].partition(".")[0]) < 7:
+                return f"{_APPENDS}, or Redis 7 for a server that only takes snapshots"
+            if not _needs_snapshots(client):
+                return f"{_APPENDS}, or `save` with `stop-writes-on-bgsave-error yes`"
+        return ""
+
+    def prompt(self, is_full: bool) -> bool:
+        """Ask for a snapshot, unless the last one has already shown the state of the disk."""
+        with suppress(redis.RedisError, KeyError), self._server.client(self._instance) as client:
+            info = client.info("persistence")
+            if info["aof_enabled"] or (info["rdb_last_bgsave_status"] != "ok") == is_full:
+                return True
+            if _needs_snapshots(client):
+                if not info["rdb_bgsave_in_progress"]:
+                    client.bgsave()
+                return False
+        return True
+
+
+def _needs_snapshots(client: Any) -> bool:
+    """Return whether the server takes snapshots, and refuses writes if one fails."""
+    settings = client.config_get("save", "stop-writes-on-bgsave-error")
+    return bool(settings["save"]) and settings["stop-writes-on-bgsave-error"] == "yes"

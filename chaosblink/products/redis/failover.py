@@ -1,0 +1,182 @@
+"""Follows a failover of one set as the Sentinels would make it (Redis's sentinel.c)."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from hashlib import sha256
+
+from chaosblink.components.rules import NotChecked, Servers
+from chaosblink.instances import Instance, authority
+from chaosblink.products.redis.check import Told
+from chaosblink.products.redis.readings import (
+    ABORT,
+    COPYING,
+    PROMOTION,
+    Meaning,
+    Renamings,
+    State,
+    View,
+    state,
+    watched,
+)
+
+_PING_MS, _INFO_MS = 5000, 30_000
+"""sentinelSelectSlave skips a replica whose last reply to PING, or to INFO, is older than this."""
+_DETACHED_TIMEOUTS = 10
+"""It also skips one that has been without its master for this many times `down-after-milliseconds`."""
+
+
+def is_reached(entry: Told) -> bool:
+    """Return whether a Sentinel gets answers from a server or a peer."""
+    is_down = {"s_down", "disconnected"} & {*entry["flags"].split(",")}
+    return not is_down and bool(entry["runid"]) and int(entry["last-ok-ping-reply"]) <= _PING_MS
+
+
+def place(entry: Told) -> str:
+    """Return the address at which a Sentinel looks for a server."""
+    return authority(entry["ip"], entry["port"])
+
+
+def admits(server: State, follower: State) -> bool:
+    """Return whether a server accepts another one's `masteruser` and `masterauth`."""
+    password = follower.settings["masterauth"]
+    if password and not follower.settings.get("masteruser") and _is_open(server):
+        return False  # AUTH without a name is an error if the default user has no password
+    try:
+        accepted = server.users.get(copier(follower), frozenset())
+    except NotChecked:
+        if copier(follower) != "default" or not server.settings["requirepass"]:
+            raise
+        return server.settings["requirepass"] == password
+    return bool(accepted & {"nopass", f"#{sha256(password.encode()).hexdigest()}"})
+
+
+def _is_open(server: State) -> bool:
+    return not server.settings["requirepass"] and "nopass" in server.users.get("default", ())
+
+
+def copier(follower: State) -> str:
+    """Return the user as which a server logs in to its master."""
+    return (follower.settings["masterauth"] and follower.settings.get("masteruser")) or "default"
+
+
+class Failover:
+    """The servers of one set that answer, and the views of the Sentinels that do."""
+
+    def __init__(self, servers: Servers) -> None:
+        servers._need_servers()
+        self.leader, self._servers = servers.leader.name, servers
+        self.states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
+        sentinels = servers.component.neighbour("sentinel")
+        if not sentinels.instances():
+            raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
+        name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
+        asking = replace(servers, gaps=[])  # the Sentinels' own rules report a silent one
+        if not (views := asking.each(watched, [one for one in sentinels.instances() if one.address])):
+            raise next(iter(asking.gaps), ConnectionError("no Sentinel runs"))
+        if servers.gaps:
+            raise servers.gaps.pop()
+        watching = {one: its[name] for one, its in views.items() if its[name].master}
+        self.views = {one: view for one, view in watching.items() if self.name_of(view.master) == self.leader}
+        self.astray = {one: view.master for one, view in watching.items() if one not in self.views}
+        aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
+        self._orders = (*PROMOTION, ABORT) if aborts else PROMOTION
+
+    def name_of(self, entry: Told) -> str:
+        """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
+        by_id = (name for name, its in self.states.items() if its.info["run_id"] == entry["runid"])
+        by_address = (one.name for one in self._servers.answers if _is_at(one, entry["ip"], int(entry["port"])))
+        return next(by_id, "") or next(by_address, place(entry))
+
+    def reached(self, view: View) -> dict[str, Told]:
+        """Return the replicas to which a Sentinel can give orders. It does not list those that are not announced."""
+        fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
+        found = {self.name_of(each): each for each in fresh}
+        for name, its in self.states.items():
+            if its.info.get("replica_announced") == 0 and its.sentinel_users:
+                found[name] = {}
+        return {name: each for name, each in found.items() if name != self.leader}
+
+    def choice(self, view: View) -> list[str]:
+        """Return the replicas of which a Sentinel promotes one. Their offsets at that moment decide between them."""
+        ranks = {}
+        for name, entry in self.reached(view).items():
+            priority, is_detached, detached_ms = self._standing(name, entry)
+            if priority and detached_ms <= _DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
+                ranks[name] = priority, is_detached
+        return [name for name, rank in ranks.items() if rank == min(ranks.values())]
+
+    def _standing(self, name: str, entry: Told) -> tuple[int, bool, int]:
+        """Prefer the server's own INFO, which a Sentinel reads again before it chooses."""
+        if name not in self.states:
+            is_detached = entry["master-link-status"] != "ok"
+            return int(entry["slave-priority"]), is_detached, int(entry["master-link-down-time"])
+        info = self.states[name].info
+        return info["slave_priority"], not self.follows(name), 1000 * info.get("master_link_down_since_seconds", 0)
+
+    def follows(self, name: str) -> bool:
+        """Return whether a replica receives the master's writes."""
+        info, masters = self.states[name].info, self.states[self.leader].info
+        return bool(info["master_link_status"] == "up" and info["master_replid"] == masters["master_replid"])
+
+    def is_chained(self, name: str) -> bool:
+        """Return whether a replica may follow another replica, which hides it from the Sentinels."""
+        return any(its.replicas for other, its in self.states.items() if other not in (name, self.leader))
+
+    @property
+    def candidates(self) -> dict[str, State]:
+        """Every replica that may be promoted, because any Sentinel may lead the failover."""
+        names = sorted({name for view in self.views.values() for name in self.choice(view)})
+        if unread := [name for name in names if name not in self.states]:
+            why = f"the Sentinels may promote {', '.join(unread)}, which could not be read"
+            self._servers.gaps.append(NotChecked(why, "name every replica in a platform file"))
+        return {name: self.states[name] for name in names if name in self.states}
+
+    def refusals(self, server: State) -> dict[str, list[str]]:
+        """Return the rights that each of the Sentinels' users lacks to promote or redirect a server."""
+        users = sorted(server.sentinel_users) if server.restricted else []
+        return {user: rights for user in users if (rights := server.denied(user, self._orders))}
+
+    def misnamed(self, name: str) -> list[str]:
+        """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
+        if not (hidden := self.states[name].hidden(self._orders)):
+            return []
+        if files := self._renamings():
+            [server] = (one for one in self._servers.answers if one.name == name)
+            sent = {(each, file.get(each, each)) for each in hidden for file in files}
+            return sorted({each for each, word in sent if self._servers.read(Meaning(word), server) != each})
+        if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:
+            return disabled
+        why = f"the Sentinels need {' and '.join(hidden)}, and only their files show whether they know the new name"
+        raise NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file")
+
+    def _renamings(self) -> list[dict[str, str]]:
+        """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
+        servers, found = self._servers, []
+        if not servers.parts or "selector" in servers.entry:
+            return []
+        for one in servers.component.neighbour("sentinel").instances():
+            if view := self.views.get(one.name):
+                if (file := servers.read(Renamings(view.own["config_file"], view.master["name"]), one)) is None:
+                    return []
+                found.append(file)
+        return found
+
+    def replicas_of(self, successor: str) -> int:
+        """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
+        others = {name for view in self.views.values() for name in self.reached(view)} - {successor}
+        new = self.states[successor]
+        return new.replicas + sum(name not in self.states or self._can_follow(name, new) for name in others)
+
+    def _can_follow(self, name: str, master: State) -> bool:
+        replica = self.states[name]
+        with suppress(NotChecked):  # the rule about promotions reports that
+            if self.misnamed(name) or self.refusals(replica):
+                return False
+        return admits(master, replica) and not master.hidden(COPYING) and not master.denied(copier(replica), COPYING)
+
+
+def _is_at(server: Instance, host: str, port: int) -> bool:
+    """A forwarded or published port has another number than the server's own."""
+    return server.is_at(host) and port == (server.port if host == server.address else server.own_port or server.port)

@@ -1,0 +1,133 @@
+"""Words the commands that change a running Redis, and withholds those that its present state makes unsafe."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+from chaosblink.components.rules import NotChecked, Servers
+from chaosblink.products.redis.check import _saved
+from chaosblink.products.redis.failover import Failover
+from chaosblink.products.redis.readings import State
+
+SAVES = ("rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status")
+MIN_REPLICAS, MAX_LAG = "min-replicas-to-write", "min-replicas-max-lag"
+LIMITS = ("maxmemory", "maxclients", "proto-max-bulk-len", "client-query-buffer-limit")
+RESTARTS = (
+    "that needs a restart: take one replica at a time, and the master only after a switchover; "
+    f"writes stop while fewer than {MIN_REPLICAS} replicas follow"
+)
+
+
+UNFINISHED = "first let {} finish the append-only file, then ask again"
+
+
+def if_calm(servers: Servers, fix: str) -> str:
+    """Return a fix that removes an obstacle, unless the Sentinels are only waiting for that.
+
+    While they take the master for dead or for a replica, the same command would replace it, and lose its writes.
+    """
+    if len(servers.leaders) != 1:
+        return "first let exactly one master lead, then ask again"
+    if not servers.component.neighbour("sentinel").instances():
+        return fix
+    with suppress(NotChecked, ConnectionError):
+        failover = Failover(replace(servers, gaps=[]))
+        if not failover.astray and all(view.master["flags"] == "master" for view in failover.views.values()):
+            return fix
+    return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
+
+
+def if_nothing_is_wiped(servers: Servers, states: Mapping[str, State], fix: str) -> str:
+    """Return a fix that lets replicas connect, unless one has more data than the master, which it would then copy."""
+    if len(servers.leaders) != 1 or not (master := states.get(servers.leader.name)):
+        return "first let exactly one master lead, then ask again"
+    fuller = [
+        one
+        for one, its in states.items()
+        if its.info["master_replid"] != master.info["master_replid"] and its.keys > master.keys
+    ]
+    if fuller:
+        return (
+            f"first back up {', '.join(fuller)}, and decide which server should lead: {servers.leader.name} has "
+            "fewer keys, and a replica that connects drops its own"
+        )
+    return fix
+
+
+def to_set(states: Mapping[str, State], *settings: str) -> str:
+    """Return the commands that change and save settings. Redis 6 takes only one at a time."""
+    if busy := [one for one, its in states.items() if its.is_rewriting]:
+        return UNFINISHED.format(", ".join(busy))
+    commands = ", ".join(f"`CONFIG SET {each}`" for each in settings)
+    return f"on {', '.join(states)}, run {commands} and {_saved(*(its.info for its in states.values()))}"
+
+
+def to_grant(name: str, server: State, user: str, rights: list[str]) -> str:
+    """Return the commands that give a user further rights."""
+    if server.is_rewriting:
+        return UNFINISHED.format(name)
+    return f"on {name}, run `ACL SETUSER {shlex.quote(user)} {' '.join(rights)}` and {users_saved(server)}"
+
+
+def users_saved(server: State) -> str:
+    """Return the step that makes changed users outlast a restart."""
+    with suppress(NotChecked):
+        return "`ACL SAVE`" if server.settings.get("aclfile") else _saved(server.info)
+    return "save that in the server's files"
+
+
+def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
+    """Return how to fence a lone master. With fewer than two replicas, that stops writes now or after a failover."""
+    replicas = 0
+    if servers.is_healthy and not servers.gaps:  # a backup or a migration also connects as a replica
+        replicas = min(states[servers.leader.name].replicas, len(servers.followers) + servers.unlisted)
+    if replicas < 2:
+        return "first let two replicas follow the master, then ask again; or accept the loss with may_lose"
+    wanted = max(1, min(replicas - 1, int(states[servers.leader.name].settings[MIN_REPLICAS])))
+    return (
+        f"{to_set(states, f'{MIN_REPLICAS} {wanted}', f'{MAX_LAG} 3')}; writes then stop if too few replicas have "
+        "answered for 3 s, and those until then can still be lost, so put may_lose: 6s into a platform file"
+    )
+
+
+def to_append(servers: Servers, states: Mapping[str, State]) -> str:
+    """Return how to turn the append-only file on. A server that cannot write that file refuses all writes."""
+    if any(its.info.get(name, "ok") != "ok" for its in states.values() for name in SAVES):
+        return "first repair the disk on which saving fails, then ask again"
+    for one, its in states.items():
+        if 0 < its.info.get("total_system_memory", 0) < 2 * its.info["used_memory"]:
+            return f"first give {one} more memory, because the fork that writes the file can double its use"
+    return servers.if_healthy(
+        f"on {', '.join(states)}, one at a time, run `CONFIG SET appendonly yes`, wait until INFO shows no rewrite "
+        f"scheduled, in progress or failed, and then {_saved(*(its.info for its in states.values()))}; this forks "
+        "the server and writes all data to its disk; never just restart with the new setting, which can lose all data"
+    )
+
+
+def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
+    """Return how to make a setting equal. A lower limit or another policy on the master would hit its clients now.
+
+    A master also keeps having a limit, or a cache would stop evicting and fill its machine.
+    """
+    if not servers.is_healthy or servers.gaps:
+        return "first bring every server into service, then ask again"
+    values = {one: its.settings[name] for one, its in states.items()}
+    wanted, caution = values[servers.leader.name], ""
+    if name in LIMITS:
+        wanted = max(values.values(), key=int) if int(wanted) else wanted
+        caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
+    differing = {one: its for one, its in states.items() if values[one] != wanted}
+    for one, its in differing.items():
+        if name.startswith("maxmemory") and its.settings.get("replica-ignore-maxmemory") == "no":
+            return f"first turn replica-ignore-maxmemory on for {one}, which would otherwise evict keys; ask again"
+        if name == "notify-keyspace-events" and values[one] and _has_listeners(its):
+            return f"choose a value that also suits the subscribers of {one}, and give it to every server"
+    return to_set(differing, f"{name} {shlex.quote(wanted)}") + caution
+
+
+def _has_listeners(server: State) -> bool:
+    """The Sentinels share one channel."""
+    return bool(server.info["pubsub_patterns"] or server.info["pubsub_channels"] > 1)

@@ -1,0 +1,294 @@
+"""Reads what the conformance rules of Redis and Sentinel judge. No key is touched."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any
+
+import redis
+
+from chaosblink.components import certificate_rule
+from chaosblink.components.rules import NotChecked
+from chaosblink.components.server import Server
+from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.products.redis.check import Told, no_quorum
+from chaosblink.products.redis.replies import _asked
+from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection, for_redis
+
+PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
+"""The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
+ABORT = "FAILOVER ABORT"
+"""The Sentinels of Valkey 9.0.0 add it to that transaction. Later ones do so only during a FAILOVER."""
+COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
+"""What a replica sends to its master."""
+_VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
+"""How a Sentinel asks a peer whether the master is down, and for its vote."""
+_NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
+_RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
+"""All that the rules ask. CONFIG GET shows passwords."""
+DEFAULTS = {
+    "appendonly": "no",
+    "min-replicas-to-write": "0",
+    "min-replicas-max-lag": "10",
+    "replica-priority": "100",
+    "masteruser": "",
+    "masterauth": "",
+}
+"""The settings that a failover needs after a restart too, with their values if the file lacks them."""
+
+
+@dataclass(frozen=True, repr=False)
+class State:
+    """One server's reply to each command, or its refusal. The settings hold secrets."""
+
+    replies: dict[str, Any]
+
+    def _reply(self, command: str) -> Any:
+        if isinstance(reply := self.replies[command], Exception):
+            raise reply
+        return reply
+
+    @property
+    def info(self) -> Told:
+        return dict(self._reply("INFO"))
+
+    @property
+    def settings(self) -> dict[str, str]:
+        return dict(self._reply("CONFIG GET"))
+
+    @property
+    def version(self) -> tuple[int, ...]:
+        """The major and minor version of Redis that it is compatible with."""
+        return tuple(map(int, str(self.info["redis_version"]).split(".")[:2]))
+
+    @property
+    def is_rewriting(self) -> bool:
+        """Whether its append-only file may be unfinished. With `appendonly yes` saved, a restart would load that."""
+        info = self.info
+        is_busy = info.get("aof_rewrite_in_progress") or info.get("aof_rewrite_scheduled")
+        return bool(is_busy or info.get("aof_last_bgrewrite_status", "ok") != "ok")
+
+    @property
+    def keys(self) -> int:
+        """How many keys all of its databases hold."""
+        return sum(each.get("keys", 0) for name, each in self.info.items() if name[:2] == "db" and name[2:].isdigit())
+
+    @property
+    def acl(self) -> dict[str, list[str]]:
+        """Each enabled user's rules."""
+        lines = [line.split() for line in self._reply("ACL LIST")]
+        return {name: words for _, name, *words in lines if "on" in words}
+
+    def has_disabled(self, user: str) -> bool:
+        """Return whether a user exists, but is turned off."""
+        return any(line.split()[1] == user for line in self._reply("ACL LIST")) and user not in self.acl
+
+    @property
+    def users(self) -> dict[str, frozenset[str]]:
+        """Each enabled user's password hashes, or `nopass`."""
+        return {name: frozenset(x for x in words if x == "nopass" or x[0] == "#") for name, words in self.acl.items()}
+
+    @property
+    def restricted(self) -> list[str]:
+        """The users that may not run every command."""
+        if self.version < (6,):
+            return []
+        return [name for name, words in self.acl.items() if "+@all" not in words or any(x[0] == "-" for x in words)]
+
+    @property
+    def was_changed(self) -> bool:
+        """Whether CONFIG SET may have run since its start. Redis 6 counts all of CONFIG together."""
+        return bool({"cmdstat_config|set", "cmdstat_config"} & self._reply("calls").keys())
+
+    @property
+    def replicas(self) -> int:
+        """How many replicas follow it closely."""
+        links = [each for each in self.info.values() if isinstance(each, dict) and each.get("state") == "online"]
+        return sum(each["lag"] <= 1 for each in links)
+
+    @property
+    def sentinel_users(self) -> set[str]:
+        """The users as which Sentinels are connected."""
+        clients = self._reply("CLIENT LIST")
+        named = [each for each in clients if each["name"].startswith("sentinel-")]
+        unnamed = [each for each in clients if not each["name"] and each["sub"] == "1"]  # without CLIENT SETNAME
+        users = {each.get("user", "default") for each in named or unnamed}
+        if not named and len(users) > 1:
+            raise NotChecked("the Sentinels' connections have no names", "allow their user CLIENT SETNAME")
+        return users
+
+    def hidden(self, commands: Iterable[str]) -> list[str]:
+        """Return the names of those commands that `rename-command` has renamed or disabled."""
+        known = dict(zip(_NAMES, self._reply("COMMAND INFO"), strict=True))
+        return [name for each in commands if not known[name := each.split()[0]]]
+
+    def is_disabled(self, hidden: str) -> bool:
+        """Return whether a command is known to have no name. COMMAND LIST shows a renamed one under its old name."""
+        with suppress(NotChecked):
+            return hidden.lower() not in self._reply("COMMAND LIST")
+        return False
+
+    def denied(self, user: str, commands: Iterable[str]) -> list[str]:
+        """Return the rights that a user lacks for these commands, as ACL SETUSER takes them."""
+        if user not in self.restricted:
+            return []
+        refused = [each.lower().split() for each in commands if self._reply(f"{user} {each}") != "OK"]
+        return ["+" + "|".join(words[: 2 if words[0] in ("config", "client") else 1]) for words in refused]
+
+
+def listed(component: Server) -> str:
+    """Return the names of a component's servers, so that a command says where it belongs."""
+    return ", ".join(one.name for one in component.instances())
+
+
+def _refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
+    if isinstance(error, redis.exceptions.NoPermissionError):
+        grant = f"on {where}, run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` and save it"
+        return NotChecked(f"the account may not run {command}", f"if no application uses this account, {grant}")
+    if str(error).startswith(("BUSY", "MASTERDOWN")):
+        return error
+    return NotChecked(f"the server does not offer {command}", "try a real fault on a test installation")
+
+
+def state(servers: Redis, server: Instance) -> State:
+    """Return a server's state. It speaks the older protocol, because some providers have no HELLO."""
+    user, found = servers.service.value("username"), State({})
+
+    def ask(questions: dict[str, tuple[str, ...]]) -> None:
+        for key, words in questions.items():
+            try:
+                found.replies[key] = link.execute_command(*words)
+            except redis.ResponseError as error:
+                found.replies[key] = _refusal(words[0], error, user, listed(servers))
+
+    with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
+        first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
+        ask({words[0]: words for words in first} | {"calls": ("INFO", "commandstats")})
+        with suppress(NotChecked, TypeError, ValueError):  # a provider's proxy may answer anything
+            ask({"COMMAND LIST": ("COMMAND LIST",)} if found.hidden(_NAMES) else {})
+        with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
+            if found.info.get("replica_announced") == 0 or found.restricted:
+                ask({"CLIENT LIST": ("CLIENT LIST",)})
+            tried = [(name, each) for name in found.restricted for each in COPYING]
+            with suppress(NotChecked):
+                watchers = [name for name in found.restricted if name in found.sentinel_users]
+                tried += [(name, each) for name in watchers for each in (*PROMOTION, ABORT)]
+            ask({f"{name} {each}": ("ACL DRYRUN", name, *each.split()) for name, each in tried})  # it runs nothing
+    return found
+
+
+def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
+    """Return the `DEFAULTS` as a server's file has them; None if that is out of reach, or includes other files."""
+    pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
+    try:
+        lines = _lines(servers, server, file, pattern)
+        found = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
+    except (PlatformError, ValueError):
+        return None
+    return None if "include" in found else DEFAULTS | found
+
+
+def _lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
+    words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", f"^[[:space:]]*({beginning})", file]
+    return [shlex.split(line) for line in servers._target.output_of(server, words, 2).splitlines()]
+
+
+@dataclass(frozen=True)
+class Renamings:
+    """Reads the names under which a Sentinel sends commands, which only its file shows; None if that is unreadable."""
+
+    file: str
+    master: str
+
+    def __call__(self, servers: Server, sentinel: Instance) -> dict[str, str] | None:
+        with suppress(PlatformError, ValueError):
+            lines = _lines(servers, sentinel, self.file, "sentinel[[:space:]]+rename-command")
+            return {old.upper(): new for _, _, master, old, new in lines if master == self.master}
+        return None
+
+
+@dataclass(frozen=True, repr=False)
+class Meaning:
+    """Reads which command a server runs under a name, which may be a secret; empty if it knows none."""
+
+    name: str
+
+    def __call__(self, servers: Redis, server: Instance) -> str:
+        with servers.client(server) as link:
+            [known] = link.execute_command("COMMAND INFO", self.name)
+        return str(known[0]).upper().replace("REPLICAOF", "SLAVEOF") if known else ""
+
+
+@dataclass(frozen=True)
+class View:
+    """What one Sentinel knows of one master; `master` is empty if it does not watch that."""
+
+    master: Told = field(default_factory=dict)
+    replicas: list[Told] = field(default_factory=list)
+    peers: list[Told] = field(default_factory=list)
+    no_quorum: str = ""
+    own: Told = field(default_factory=dict)
+    """Its own INFO."""
+    deaf_to: tuple[str, ...] | NotChecked = ()
+    """The users of its peers whose requests for votes it refuses, or why that is not known."""
+
+
+def watched(component: Server, server: Instance) -> dict[str, View]:
+    """Return a Sentinel's view of each of the platform's masters, by name."""
+    sentinels: Sentinel = component.neighbour("sentinel")
+    names = [words[-1] for words in sentinels.asks(sentinels.known).commands] or [sentinels.service.value("master")]
+    views = dict.fromkeys(names, View())
+    with sentinels.client(server) as link:
+        try:
+            own = link.info()
+            deaf_to = _deaf_to(link, own, sentinels.service.value("username"), listed(sentinels))
+            for master in (each for each in _asked(link, "SENTINEL MASTERS") if each["name"] in names):
+                name = master["name"]
+                replicas, peers = _asked(link, "SENTINEL REPLICAS", name), _asked(link, "SENTINEL SENTINELS", name)
+                views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
+        except redis.exceptions.NoPermissionError:
+            rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
+            user = shlex.quote(sentinels.service.value("username") or "default")
+            grant = f"on {listed(sentinels)}, run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG`"
+            raise NotChecked("the account may not read a Sentinel's view", grant) from None
+    return views
+
+
+def _deaf_to(link: redis.Redis, info: Told, account: str, where: str) -> tuple[str, ...] | NotChecked:
+    """PING and CKQUORUM succeed without the right to ask for votes. Sentinels have had users since Redis 6.2."""
+    if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
+        return ()
+    try:
+        its = State({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
+        clients = link.execute_command("CLIENT LIST") if its.restricted else []
+        named = [each for each in clients if each["name"].startswith("sentinel-")]
+        peers = named or [each for each in clients if each["cmd"] in ("ping", "publish")]
+        users = sorted({each["user"] for each in peers} & {*its.restricted})
+        return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTING.split()) != "OK")
+    except redis.exceptions.NoPermissionError:
+        grant = f"`ACL SETUSER {shlex.quote(account or 'default')} +acl|list +acl|dryrun +client|list`"
+        how = f"if no application uses this account, on {where}, run {grant} and `SENTINEL FLUSHCONFIG`"
+        return NotChecked("the account may not read the Sentinels' users", how)
+    except redis.ResponseError:
+        return NotChecked("a Sentinel does not say whether its peers may ask for votes", "that needs Redis 7")
+
+
+def behind(servers: Redis, entrance: Instance) -> set[str] | str:
+    """Return the run ids that a proxy leads to, which may take the servers in turn, or else its error."""
+    try:
+        asked = [servers.ask(entrance, Commands((("INFO", "server"),))) for _ in servers.instances()]
+    except redis.ResponseError:
+        raise NotChecked("the service does not pass INFO on") from None
+    except (redis.RedisError, ConnectionError) as error:
+        return one_line(error)
+    return {text.partition("run_id:")[2].split()[0] for [text] in asked}
+
+
+def certificate(_servers: Server, server: Instance) -> certificate_rule.Presented | None:
+    """Return the certificate of a server or Sentinel; None without TLS."""
+    if not (tls := for_redis()):
+        return None
+    return certificate_rule.presented(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))

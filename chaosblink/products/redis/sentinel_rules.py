@@ -1,0 +1,225 @@
+"""The rules about the Sentinels themselves: whether they notice a dead master, and can agree on it.
+
+One Sentinel leads a failover. It needs the votes of the quorum, and of a majority of all Sentinels that it has ever
+seen, dead ones included. Each Sentinel counts for itself, so the rules judge the `View` of each one.
+A `Finding` means that the next failover fails, and a `Risk` that it may. Without a fix of its own, it gets its rule's.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from chaosblink.components.rules import (
+    TAKEOVER,
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Risk,
+    Servers,
+    Step,
+    Unexamined,
+    rule,
+)
+from chaosblink.instances import Instance, instance_at
+from chaosblink.platforms.file.place_keys import MACHINES
+from chaosblink.platforms.file.platform_file import seconds
+from chaosblink.products.redis.failover import is_reached
+from chaosblink.products.redis.readings import View, watched
+from chaosblink.products.redis.replies import _down_after
+
+_KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
+_SAFE_TIMEOUT_MS = 5000
+"""The shortest `down-after-milliseconds` that a fix proposes; the examples in Redis's manual use it."""
+Views = dict[str, View]
+"""What each Sentinel knows of one master, by the Sentinel's name."""
+
+
+def _by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
+    """Yield each master's name with the view of each Sentinel that answers."""
+    answering = [sentinel for sentinel, answer in servers.answers.items() if answer.role]
+    by_sentinel = servers.each(watched, answering)
+    masters = next(iter(by_sentinel.values()), ())  # every Sentinel is asked about the same masters
+    for master in masters:
+        yield master, {sentinel: views[master] for sentinel, views in by_sentinel.items()}
+
+
+def _known(view: View) -> int:
+    """Return how many Sentinels this one has ever seen, including itself."""
+    return len(view.peers) + 1
+
+
+def _majority(view: View) -> int:
+    return _known(view) // 2 + 1
+
+
+def _votes_needed(view: View) -> int:
+    return max(int(view.master["quorum"]), _majority(view))
+
+
+def _votes(view: View, views: Views) -> int:
+    """Return how many votes a Sentinel would get, including its own."""
+    reached = 1 + sum(is_reached(peer) for peer in view.peers)
+    abstaining = sum(_abstains(voter, candidate=view) for voter in views.values())
+    # We do not know whether the abstaining Sentinels are among the reached ones, so we assume the best.
+    voters = max(reached, len(views))
+    return min(reached, voters - abstaining)
+
+
+def _abstains(voter: View, candidate: View) -> bool:
+    """Return whether a Sentinel gives no vote: it does not watch the master, is in TILT, or refuses the request."""
+    refuses = voter is not candidate and bool(_refused_users(voter))
+    return not voter.master or bool(voter.own["sentinel_tilt"]) or refuses
+
+
+def _refused_users(view: View) -> tuple[str, ...]:
+    """Return the users of its peers that may not ask a Sentinel for its vote, as far as we know."""
+    return () if isinstance(view.deaf_to, NotChecked) else view.deaf_to
+
+
+@rule(
+    "sentinel-quorum",
+    TAKEOVER,
+    "Enough Sentinels watch the master to replace it",
+    effect="no failover is possible",
+    fix="run at least three Sentinels that reach each other, with the same password",
+    experiment=_KILL,
+    step=Step.NOTICE,
+)
+def quorum(servers: Servers) -> Found:
+    for master, views in _by_master(servers):
+        servers.gaps += [view.deaf_to for view in views.values() if isinstance(view.deaf_to, NotChecked)]
+        reasons = [_why_it_cannot_lead(servers, master, sentinel, views) for sentinel in views]
+        obstacles = [reason for reason in reasons if reason]
+        if len(obstacles) == len(views):
+            yield from obstacles
+        elif obstacles:  # another Sentinel can still lead
+            yield from (Risk(obstacle.why, obstacle.fix) for obstacle in obstacles)
+        elif len(views) > 1 and not all(view.peers for view in views.values()):
+            yield f"the Sentinels of {master} do not know each other, so each may promote another replica"
+
+
+def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Views) -> Finding | None:
+    """Return why a Sentinel could not lead a failover now; None if it could."""
+    view = views[sentinel]
+    if not view.master:
+        fix = "correct sentinel.master, or add the master to that Sentinel's file while it is stopped"
+        return Finding(f"{sentinel} does not watch {master}", fix)
+    if not is_reached(view.master):
+        fix = "check the master, its auth-pass and the network"
+        return Finding(f"{sentinel} cannot reach the master {master}", fix)
+    if view.no_quorum:  # its own answer to SENTINEL CKQUORUM
+        return Finding(view.no_quorum, _to_regain_quorum(servers, master, view, views))
+
+    # CKQUORUM counts every Sentinel that answers, also those that would abstain.
+    votes, needed = _votes(view, views), _votes_needed(view)
+    if votes >= needed:
+        return None
+    if view.own["sentinel_tilt"]:
+        fix = "it ends 30 s after the last stall or jump of the clock; ask again"
+        return Finding(f"{sentinel} is in TILT mode", fix)
+    if users := sorted({user for voter in views.values() for user in _refused_users(voter)}):
+        fix = "give the Sentinels a user of their own with +@all and allchannels, as their sentinel-user"
+        return Finding(f"the Sentinels log in to each other as {', '.join(users)}, who may not ask for votes", fix)
+    return Finding(f"{sentinel} needs {needed} votes to replace {master}, but would get {votes}")
+
+
+def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -> str:
+    """Return the next step for a Sentinel without a quorum; empty if no command is both safe and enough."""
+    # After a reset, a Sentinel learns of the replicas only from a live master, so every server must be in service.
+    stores = [store for each in views.values() for store in (each.master, *each.replicas)]
+    if not servers.is_healthy or servers.gaps or not all(store and is_reached(store) for store in stores):
+        return "first bring every server and Sentinel into service, then ask again"
+    if not all(store["flags"] == "master" or store.get("master-link-status") == "ok" for store in stores):
+        return "first let every replica follow the master, then ask again"
+
+    votes, name, sentinels = _votes(view, views), shlex.quote(master), ", ".join(views)
+    if votes < len(views) + servers.unlisted:  # a live Sentinel gives no vote, which no command here changes
+        return ""
+    if votes >= max(2, _majority(view)):  # only the quorum is too high
+        return f"on {sentinels}, run `SENTINEL SET {name} quorum {_majority(view)}`, which is saved"
+    if votes < int(view.master["quorum"]):  # forgetting the dead Sentinels would not be enough
+        return ""
+    return (
+        f"start the {_known(view) - votes} missing Sentinels; "
+        "if they are gone for good, and only while the master is up, "
+        f"run `SENTINEL RESET {name}` on {sentinels}, 30 s apart"
+    )
+
+
+@rule(
+    "sentinel-placement",
+    TAKEOVER,
+    "The Sentinels keep their quorum without the master's machine",
+    effect="no failover is possible when that machine or pod fails",
+    fix="run Sentinels on three machines, with a quorum of 2",
+    experiment=_ISOLATE,
+    step=Step.NOTICE,
+)
+def placement(servers: Servers) -> Found:
+    in_pods = "selector" in servers.entry
+    stores = servers.component.neighbour("redis").instances()
+    if MACHINES not in servers.entry and not in_pods:
+        raise NotApplicable
+    for _, views in _by_master(servers):
+        sentinels = [sentinel for sentinel in servers.answers if sentinel.name in views]
+        for view in views.values():
+            if not view.master:
+                continue
+            master = instance_at(stores, view.master["ip"], int(view.master["port"]))
+            votes, needed = _votes(view, views), _votes_needed(view)
+            if votes < needed:
+                continue  # `quorum` reports that
+            for store in stores:
+                left = votes - sum(_dies_with(sentinel, store, in_pods) for sentinel in sentinels)
+                if left < needed:
+                    why = f"{needed} Sentinels must agree, but {store.name if in_pods else store.node} leaves {left}"
+                    may_lead_now = master is None or master == store
+                    yield Finding(why) if may_lead_now else Risk(why)
+    if in_pods:
+        yield Unexamined("whether the Sentinels keep their quorum without a whole node")
+
+
+def _dies_with(sentinel: Instance, store: Instance, in_pods: bool) -> bool:
+    """Return whether a Sentinel shares a Redis server's pod or machine. A tunnel's address names no machine."""
+    if in_pods:
+        return sentinel.name == store.name
+    is_tunnel = store.address.startswith("127.") or store.address == "::1"
+    return sentinel.node == store.node or (sentinel.address == store.address and not is_tunnel)
+
+
+@rule(
+    "sentinel-timeout",
+    TAKEOVER,
+    "The Sentinels miss a dead master in time",
+    effect="the outage will be longer than you accept",
+    fix="raise back_within",
+    experiment=_KILL,
+)
+def timeout(servers: Servers) -> Found:
+    if "redis" not in servers.parts:
+        raise NotApplicable
+    limit_s = seconds(servers.parts["redis"].back_within)
+    for master, views in _by_master(servers):
+        watching = {sentinel: view for sentinel, view in views.items() if view.master}
+        if not watching:
+            raise LookupError("no Sentinel watches the master")
+        waits_ms = _down_after([view.master for view in watching.values()])
+        if waits_ms >= 1000 * limit_s:
+            why = f"down-after-milliseconds is {waits_ms:.0f}, and back_within is {limit_s} s"
+            yield Finding(why, _to_notice_sooner(servers, master, watching, limit_s))
+
+
+def _to_notice_sooner(servers: Servers, master: str, views: Views, limit_s: float) -> str:
+    """Return a command that sets the timeout to half of the limit; empty if that could cause a failover now."""
+    timeout_ms = 500 * limit_s
+    seen = [view.master for view in views.values()]
+    is_up = all(is_reached(each) and each["flags"] == each["role-reported"] == "master" for each in seen)
+    if timeout_ms < _SAFE_TIMEOUT_MS or not is_up or servers.gaps:
+        return ""
+    return (
+        f"raise back_within, or run `SENTINEL SET {shlex.quote(master)} down-after-milliseconds {timeout_ms}` "
+        f"on {', '.join(views)}, which is saved; "
+        "a command that blocks the master for so long then causes a failover"
+    )

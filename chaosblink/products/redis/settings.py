@@ -1,0 +1,141 @@
+"""Sorts the settings of Redis and Sentinel by what they mean for a failover.
+
+The lists follow config.c and sentinel.c, and the replies of Redis 6.2, 7.0 and 8.8 and of Valkey 9.1.
+"""
+
+from __future__ import annotations
+
+import re
+
+from chaosblink.products.redis.readings import State
+
+JUDGED = re.compile(
+    "aclfile|acl-pubsub-default|requirepass|master(auth|user)|appendonly|save|stop-writes-on-bgsave-error|databases"
+    "|min-replicas-(to-write|max-lag)|replicaof|replica-(priority|announced|announce-ip|announce-port)"
+    "|maxmemory|maxmemory-policy|maxclients|notify-keyspace-events|client-query-buffer-limit|proto-max-bulk-len"
+    "|bind|bind-source-addr|port|protected-mode|tls-(port|replication)|tls-(client-)?(cert|key)-file(-pass)?"
+    "|tls-ca-cert-(file|dir)"
+)
+"""Other rules judge these, or their effect: whether the servers and Sentinels reach each other and can log in."""
+
+_HARMLESS = (
+    # how data is laid out, expired and freed
+    r"(hash|list|set|zset|stream|hll|array|vset|lfu|lazyfree|jemalloc|tracking)-.*",
+    r"active(defrag|rehashing|-defrag-.*|-expire-effort)|key-memory-histograms",
+    r"maxmemory-(samples|eviction-tenacity|clients)|disable-thp|sanitize-dump-payload|locale-collate",
+    # logs and statistics
+    r"(slowlog|commandlog|latency|syslog|crash|log|acllog)-.*|logfile|loglevel|hide-user-data-from-log",
+    r"always-show-logo|ignore-warnings|debug-context|availability-zone|extended-redis-compatibility",
+    # the process, its threads and its sockets
+    r"daemonize|supervised|pidfile|(set-)?proc-title.*|oom-score-adj.*|.*[-_]cpulist|(dynamic-)?hz|io-threads.*",
+    r"events-per-io-thread|prefetch-batch-max-size|lookahead|max-new-.*|unixsocket.*|socket-mark-id|rdma-.*",
+    r"timeout|tcp-(backlog|keepalive)|(repl-)?mptcp|enable-(debug-command|module-command|protected-configs)",
+    r"tls-(session-.*|prefer-server-ciphers|dh-params-file|auto-reload-interval|cluster)",
+    # files, of which `redis-saving` judges the result
+    r"dir|dbfilename|append(dirname|filename|fsync)|no-appendfsync-on-rewrite|auto-aof-.*|rdb(checksum|compression)",
+    r"aof-(rewrite-incremental-fsync|timestamp-enabled|use-rdb-preamble|load-corrupt-tail-max-size)",
+    r"rdb-(del-sync-files|save-incremental-fsync)|replica-ignore-disk-write-errors",
+    # how long a full copy or a clean stop takes
+    r"repl-(backlog-.*|disable-tcp-nodelay|diskless-sync|diskless-sync-max-replicas|ping-replica-period)",
+    r"replica-(lazy-flush|full-sync-buffer-limit)|dual-channel-replication-enabled|shutdown-.*",
+    # scripts, Redis Cluster, and the settings of modules, which are named themselves
+    r"busy-reply-threshold|lua-.*|cluster-(?!enabled).*|slot-migration-.*|(search|bf|cf|ts|json)-.*|.+\..+",
+)
+HARMLESS = re.compile("|".join(_HARMLESS))
+
+ALIKE = (
+    "tls-auth-clients",
+    "tls-auth-clients-user",
+    "tls-protocols",
+    "tls-ciphers",
+    "tls-ciphersuites",
+    "rdb-version-check",
+)
+"""These are harmless if every server has the same value, because today's links then prove tomorrow's."""
+
+MODULES = {"rejson", "json", "search", "searchlight", "bf", "timeseries", "vectorset", "lua", "rediscompat"}
+"""The modules that come with Redis or Valkey. They add types of data, and leave replication alone."""
+
+MASTERS_FIELDS = re.compile(
+    "name|ip|port|runid|flags|link-.*|last-.*|[so]-down-time|info-refresh|role-reported.*|num-.*|failover-state"
+    "|quorum|down-after-milliseconds|failover-timeout|parallel-syncs|config-epoch|(notification|client-reconfig)-script"
+)
+"""What SENTINEL MASTERS shows that is judged, or only a statistic."""
+SENTINELS_OWN = re.compile("(resolve|announce)-hostnames|announce-(ip|port)|sentinel-(user|pass)|loglevel")
+"""What SENTINEL CONFIG GET shows, and whose effect is judged."""
+TIMERS = {
+    "info-period": 10_000,
+    "ping-period": 1000,
+    "ask-period": 1000,
+    "publish-period": 2000,
+    "default-down-after": 30_000,
+    "default-failover-timeout": 180_000,
+    "tilt-trigger": 2000,
+    "tilt-period": 30_000,
+    "slave-reconf-timeout": 10_000,
+    "min-link-reconnect-period": 15_000,
+    "election-timeout": 10_000,
+    "script-max-runtime": 60_000,
+    "script-retry-delay": 30_000,
+}
+"""The defaults of what SENTINEL DEBUG can change, in milliseconds."""
+
+_OFF = ("", "0", "no", "off", "none", "disabled")
+_USUAL = {
+    "replica-read-only": ("yes", "an old master goes on taking writes as a replica, and loses them"),
+    "replica-ignore-maxmemory": ("yes", "a replica may evict keys that its master still has"),
+    "aof-load-truncated": ("yes", "a server that is killed during a write does not start again"),
+    "propagation-error-behavior": ("ignore", "a replica may exit on a command that fails"),
+    "cluster-enabled": ("no", "Redis Cluster refuses the Sentinels' commands"),
+}
+_LONGEST_DELAY_S = 30
+"""The longest `repl-diskless-sync-delay` that is harmless. A new master may take no write until it has a replica."""
+_SHORTEST_TIMEOUT_S = 5
+"""The shortest `repl-timeout` that is harmless. The Sentinels' greetings keep an idle link busy only every 2 s."""
+_REPLICAS_BUFFER, _REPLY_BYTES = 64 * 2**20, 64 * 2**10
+"""The bytes that a replica may be behind by default, and more than any reply that a Sentinel needs."""
+
+
+def is_off(value: object) -> bool:
+    """Return whether a setting is switched off. No default is known for one that only another version has."""
+    return str(value).lower() in _OFF
+
+
+def doubts(server: State) -> dict[str, str]:
+    """Return each setting that is neither judged nor harmless at its value, with its effect if that is known."""
+    settings = {re.sub("^primary", "master", key).replace("slave", "replica"): x for key, x in server.settings.items()}
+    found = {name: _doubt(name, value, server) for name, value in settings.items()}
+    return {name: why for name, why in found.items() if why is not None}
+
+
+def _doubt(name: str, value: str, server: State) -> str | None:
+    if name in _USUAL:
+        usual, why = _USUAL[name]
+        is_harmless = value == usual
+    elif name == "repl-timeout":
+        is_harmless = int(value) >= _SHORTEST_TIMEOUT_S
+        why = "a replica may lose its new master again and again"
+    elif name == "repl-diskless-sync-delay":
+        is_harmless, why = int(value) <= _LONGEST_DELAY_S, "a new master keeps its replicas waiting"
+    elif name == "repl-diskless-load":
+        is_harmless = value in ("disabled", "on-empty-db", "swapdb")
+        why = "a replica may be empty when its master dies"
+    elif name == "replica-serve-stale-data":
+        is_harmless = value == "yes" or server.version >= (6, 2)
+        why = "without its master, an old version may refuse the Sentinels' commands"
+    elif name == "client-output-buffer-limit":
+        is_harmless, why = _has_room(value, server), "a new master may drop its replicas or the Sentinels"
+    else:
+        is_harmless = name in ALIKE or is_off(value) or bool(JUDGED.fullmatch(name) or HARMLESS.fullmatch(name))
+        why = ""
+    return None if is_harmless else why
+
+
+def _has_room(limits: str, server: State) -> bool:
+    """Return whether no limit is both below its default and below what may have to wait in that buffer."""
+    data = min(_REPLICAS_BUFFER, server.info["used_memory_dataset"])
+    for kind, *sizes in re.findall(r"([a-z]+) (\d+) (\d+)", limits):
+        needed = max(data, _REPLY_BYTES) if kind in ("slave", "replica") else _REPLY_BYTES
+        if any(0 < int(size) < needed for size in sizes):
+            return False
+    return True

@@ -1,0 +1,214 @@
+"""The rules that name Redis's next master, and follow it until clients write to it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from chaosblink.components.rules import (
+    SUCCESSOR,
+    TAKEOVER,
+    Assumed,
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Risk,
+    Servers,
+    Step,
+    Successor,
+    rule,
+)
+from chaosblink.discovery.members import is_tied_to
+from chaosblink.instances import authority
+from chaosblink.products.redis import fixes
+from chaosblink.products.redis.failover import Failover, is_reached, place
+from chaosblink.products.redis.fixes import MAX_LAG, MIN_REPLICAS
+from chaosblink.products.redis.readings import State, behind, state
+
+_KILL = "redis-master-kill"
+_OWN_USER = "give the Sentinels a user of their own with those rights, as their auth-user"
+_TO_BE_REACHED = "check replica-announce-ip and -port, the Sentinels' auth-pass, and the network between them"
+
+
+@rule(
+    "redis-candidate",
+    TAKEOVER,
+    "The Sentinels have a replica to promote",
+    effect="no replica will take over",
+    fix="keep a replica that follows the master",
+    experiment=_KILL,
+    step=Step.CHOOSE,
+)
+def candidate(servers: Servers) -> Found:
+    replicas = {one.name: servers.read(state, one) for one in servers.followers if not servers.answers[one].trouble}
+    if all(its.info.get("slave_priority") == 0 for its in replicas.values()):
+        servers.need_all_listed()
+        if not replicas:
+            yield f"{servers.leader.name} has no working replica"
+            return
+        yield Finding("replica-priority is 0 on every replica", _to_admit(servers, replicas))
+        return
+    failover = Failover(servers)
+    for one, master in failover.astray.items():
+        why = f"{one} watches {place(master)}, which is not {failover.leader}"
+        fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
+        yield (Risk if failover.views else Finding)(why, fix)
+    if not failover.views and not failover.astray:
+        yield Finding(f"no Sentinel watches {failover.leader}", "correct sentinel.master")
+    for one, view in failover.views.items():
+        if not failover.choice(view):
+            tried = ", ".join(sorted(place(each) for each in view.replicas if not is_reached(each)))
+            why = f"{one} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
+            yield Finding(why, _TO_BE_REACHED)
+    names = tuple(failover.candidates)
+    for stale in (name for name in names if not failover.follows(name)):
+        yield Finding(f"the Sentinels would promote {stale}, which lacks the master's writes", "repair its replication")
+    yield Successor(failover.leader, names)
+
+
+def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
+    """Return a command only for replicas of this master. An operator may hold one back until it has the data."""
+    history = servers.read(state, servers.leader).info["master_replid"]
+    if not (own := {name: its for name, its in replicas.items() if its.info["master_replid"] == history}):
+        return f"first let a replica follow {servers.leader.name}, then ask again"
+    fix = fixes.to_set(own, "replica-priority 100")
+    return fixes.if_calm(servers, f"{fix}; leave out any that must never lead")
+
+
+@rule(
+    "redis-promotion",
+    TAKEOVER,
+    "The next master accepts the Sentinels' commands",
+    effect="the Sentinels will try to promote it, and fail",
+    fix=_OWN_USER,
+    experiment=_KILL,
+    step=Step.PROMOTE,
+)
+def promotion(servers: Servers) -> Found:
+    for name in (failover := Failover(servers)).candidates:
+        yield from _disobedience(servers, name, failover)
+
+
+@rule(
+    "redis-redirection",
+    SUCCESSOR,
+    "The other servers accept the Sentinels' commands",
+    effect="the Sentinels cannot make every server follow it",
+    fix=_OWN_USER,
+    experiment=_KILL,
+    step=Step.REJOIN,
+)
+def redirection(servers: Servers) -> Found:
+    failover = Failover(servers)
+    for name in sorted(failover.states.keys() - failover.candidates.keys()):
+        yield from _disobedience(servers, name, failover)
+    reached = {name for view in failover.views.values() for name in failover.reached(view)}
+    for name in sorted(failover.states.keys() - reached - {failover.leader}) if reached else ():
+        if not failover.is_chained(name):
+            yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
+
+
+def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
+    server = failover.states[name]
+    try:
+        misnamed = failover.misnamed(name)
+    except NotChecked as gap:
+        servers.gaps.append(gap)
+        return
+    if disabled := [each for each in misnamed if server.is_disabled(each)]:
+        fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {fixes.RESTARTS}"
+        why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
+        yield Finding(why, servers.if_healthy(fix))
+    elif misnamed:
+        fix = "give every server the same names, and every Sentinel a rename-command line for each, while it is stopped"
+        yield Finding(f"the Sentinels need {' and '.join(misnamed)}, but lack the name that {name} uses", fix)
+    else:
+        for user, rights in failover.refusals(server).items():
+            grant = f"if only they use it, {fixes.to_grant(name, server, user, rights)}"
+            fix = "" if user == "default" else fixes.if_calm(servers, grant)
+            yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
+
+
+@rule(
+    "redis-spare-replica",
+    SUCCESSOR,
+    "A new master has enough replicas to take writes",
+    effect="it will refuse writes until the old master is back",
+    fix="add a replica, or repair those that cannot follow",
+    experiment=_KILL,
+    step=Step.COMMIT,
+)
+def spare_replica(servers: Servers) -> Found:
+    if len(servers.answers) < 2:
+        servers.compared(state)  # it raises the reason
+    states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
+    most = len(servers.followers) + servers.unlisted - 1
+    greedy = {name: its for name, its in states.items() if _replicas_needed(its) > most}
+    lower = ""
+    if most > 0 and greedy:  # the present value may be all that stops a master which is cut off
+        lower = fixes.if_calm(servers, f"add a replica, or {fixes.to_set(greedy, f'{MIN_REPLICAS} {most}')}")
+    yield from (Risk(_too_few(its, most), lower) for its in greedy.values())
+    if any(map(_replicas_needed, states.values())):
+        failover = Failover(servers)
+        for name, its in failover.candidates.items():
+            if _replicas_needed(its) and _replicas_needed(its) > (left := failover.replicas_of(name)):
+                yield Finding(_too_few(its, left), lower if left == most else "")
+
+
+def _replicas_needed(server: State) -> int:
+    return int(server.settings[MIN_REPLICAS]) if server.settings[MAX_LAG] != "0" else 0
+
+
+def _too_few(server: State, left: int) -> str:
+    replicas = "replica" if left == 1 else "replicas"
+    return f"{MIN_REPLICAS} is {_replicas_needed(server)}, but a new master has {left} {replicas}"
+
+
+@rule(
+    "redis-room",
+    SUCCESSOR,
+    "A new master has the memory and the disk to take writes",
+    effect="it will refuse writes",
+    fix="check the space and the permissions of its `dir`, and do not restart it until it has saved",
+    experiment=_KILL,
+    step=Step.COMMIT,
+)
+def room(servers: Servers) -> Found:
+    for name, its in Failover(servers).candidates.items():
+        info = its.info
+        is_full = 0 < info["maxmemory"] < info["used_memory"] - info.get("mem_not_counted_for_evict", 0)
+        expiring = any(isinstance(each, dict) and each.get("expires") for each in info.values())
+        if is_full and not info["maxmemory_policy"].startswith(("allkeys", "volatile") if expiring else "allkeys"):
+            why = f"{name} holds more than its maxmemory of {info['maxmemory_human']}, which only a replica may"
+            yield Finding(why, "raise its maxmemory, if the machine has room")
+        if info["aof_last_write_status"] != "ok" or (info["rdb_last_bgsave_status"] != "ok" and _must_save(its)):
+            yield f"{name} cannot save"
+
+
+def _must_save(server: State) -> bool:
+    return bool(server.settings["save"]) and server.settings["stop-writes-on-bgsave-error"] == "yes"
+
+
+@rule(
+    "redis-service",
+    SUCCESSOR,
+    "The clients' address leads to the master",
+    effect="clients will not reach it",
+    fix="name a proxy that follows the master, or leave out `service` if clients ask the Sentinels",
+    experiment=_KILL,
+    step=Step.REACH,
+)
+def service(servers: Servers) -> Found:
+    if "service" not in servers.entry or servers.is_endpoint:
+        raise NotApplicable
+    leader, entrances = servers.leader, servers.component.service.entrances
+    if is_tied_to(leader, entrances):
+        yield f"the service is the address of {leader.name} itself"
+    else:
+        yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")
+    doors = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
+    for door, found in servers.each(behind, doors).items():
+        if isinstance(found, str):
+            yield f"the service {door} does not answer ({found})"
+        elif found != {servers.read(state, leader).info["run_id"]}:
+            yield f"the service {door} does not always lead to {leader.name}"

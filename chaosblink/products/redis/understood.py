@@ -1,0 +1,162 @@
+"""The rules that name each setting and state of Redis and Sentinel whose effect on a failover is not known."""
+
+from __future__ import annotations
+
+import ipaddress
+from contextlib import suppress
+
+import redis
+
+from chaosblink.components.rules import (
+    TAKEOVER,
+    Assumed,
+    Found,
+    NotApplicable,
+    NotUnderstood,
+    Servers,
+    Step,
+    Unexamined,
+    not_understood,
+    rule,
+)
+from chaosblink.instances import Instance
+from chaosblink.platforms.file.place_keys import CONTAINERS
+from chaosblink.products.redis import settings
+from chaosblink.products.redis.check import Told
+from chaosblink.products.redis.readings import State, View, state
+from chaosblink.products.redis.sentinel_rules import Views, _by_master
+from chaosblink.products.redis.server import Sentinel
+
+_KILL = "redis-master-kill"
+_TEXTS = {"effect": "a failover may not work", "fix": "prove a failover on a test installation", "experiment": _KILL}
+_STATES = {
+    "master_failover_state": ("no-failover", "during a FAILOVER, it refuses the Sentinels' commands"),
+    "paused_actions": ("none", "CLIENT PAUSE holds up its clients and its replication"),
+    "shutdown_in_milliseconds": (None, "it is shutting down"),
+}
+"""The fields of INFO that other rules leave out, each with its usual value."""
+_USUAL_FLAGS = {"master", "slave", "sentinel", "s_down", "o_down", "master_down", "disconnected"}
+_SHORTEST_MS = {
+    "down-after-milliseconds": (1000, "one late reply may start another failover"),
+    "failover-timeout": (2000, "a failover may be aborted before the promotion is seen"),
+}
+_BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a Sentinel or a replica"
+
+
+@rule("redis-understood", TAKEOVER, "Every setting and state of Redis is understood", step=Step.PROMOTE, **_TEXTS)
+def of_servers(servers: Servers) -> Found:
+    if servers.is_endpoint:
+        raise NotApplicable
+    states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
+    for one, its in states.items():
+        yield from _states_of(one, its.info)
+    for one, its in states.items():
+        yield from (NotUnderstood(name, one, why) for name, why in settings.doubts(its).items())
+    for name in settings.ALIKE:
+        if len({its.settings[name] for its in states.values() if name in its.settings}) > 1:
+            yield NotUnderstood(name, why="it differs between the servers, so a new master may refuse the others")
+    for leader in (states[one.name] for one in servers.leaders if one.name in states):
+        yield from _without_room(leader, states)
+
+
+def _states_of(one: str, info: Told) -> Found:
+    for name, (usual, why) in _STATES.items():
+        if info.get(name, usual) != usual:
+            yield NotUnderstood(name, one, why)
+    for module in (str(each["name"]) for each in info.get("modules", ())):
+        if module.lower() not in settings.MODULES:
+            yield NotUnderstood(f"module {module}", one)
+
+
+def _without_room(leader: State, states: dict[str, State]) -> Found:
+    for one, its in states.items():
+        clients = its.info["connected_clients"] + leader.info["connected_clients"]
+        if its is not leader and clients > int(its.settings["maxclients"]):
+            yield NotUnderstood("connected_clients", one, "its own clients and the master's exceed its maxclients")
+
+
+def _own_settings(sentinels: Sentinel, server: Instance) -> Told | None:
+    """Return a Sentinel's global settings and timers; None if the account may not read them.
+
+    Without arguments, SENTINEL DEBUG changes nothing. Older versions lack these commands, and their settings too.
+    """
+    found: Told = {}
+    with sentinels.client(server) as link:
+        for words in (("CONFIG", "GET", "*"), ("DEBUG",)):
+            try:
+                reply = link.execute_command("SENTINEL", *words)
+            except redis.exceptions.NoPermissionError:
+                return None
+            except redis.ResponseError:
+                continue
+            found |= reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2], strict=True))
+    return {key.lower().replace("replica", "slave"): value for key, value in found.items() if key != "sentinel-pass"}
+
+
+@rule("sentinel-understood", TAKEOVER, "Every setting and state of Sentinel is understood", step=Step.PROMOTE, **_TEXTS)
+def of_sentinels(servers: Servers) -> Found:
+    read = servers.each(_own_settings, [one for one, answer in servers.answers.items() if answer.role])
+    if hidden := [one for one, its in read.items() if its is None]:
+        yield Unexamined(f"resolve-hostnames and the timers of {', '.join(hidden)}, which the account may not read")
+    own = {one: its for one, its in read.items() if its}
+    for one, its in own.items():
+        rest = {key: value for key, value in its.items() if not settings.SENTINELS_OWN.fullmatch(key)}
+        changed = {key: value for key, value in rest.items() if key in settings.TIMERS or not settings.is_off(value)}
+        yield from not_understood({one: changed}, (), settings.TIMERS)
+    for _, every in _by_master(servers):
+        views = {one: view for one, view in every.items() if view.master}
+        for one, view in views.items():
+            yield from (each._replace(server=one) for each in _of_view(view, len(views)))
+        yield from _between(views)
+        yield from _names(servers, views, own)
+
+
+def _of_view(view: View, watching: int) -> list[NotUnderstood]:
+    master = view.master
+    rest = (name for name, value in master.items() if not settings.is_off(value))
+    found = [NotUnderstood(name) for name in rest if not settings.MASTERS_FIELDS.fullmatch(name)]
+    flags = {flag for each in (master, *view.replicas, *view.peers) for flag in each["flags"].split(",")}
+    found += [NotUnderstood(flag, why="a failover may be under way") for flag in sorted(flags - _USUAL_FLAGS)]
+    found += [NotUnderstood(name, why=why) for name, (least, why) in _SHORTEST_MS.items() if int(master[name]) < least]
+    states = (
+        ("parallel-syncs", int(master["parallel-syncs"]) < 1, "replicas are redirected only after failover-timeout"),
+        ("role-reported", master["role-reported"] != "master", "the master that it watches says it is a replica"),
+        ("num-other-sentinels", len(view.peers) + 1 < watching, "it lacks a peer; two may share a myid or an address"),
+        ("simulate-failure", view.own["sentinel_simulate_failure_flags"], "it will exit during a failover"),
+    )
+    return found + [NotUnderstood(name, why=why) for name, is_so, why in states if is_so]
+
+
+def _between(views: Views) -> Found:
+    if len({view.master["config-epoch"] for view in views.values()}) > 1:
+        yield NotUnderstood("config-epoch", why="it differs, so the Sentinels' greetings may not arrive")
+    scripts = [view.master.get("client-reconfig-script") for view in views.values()]
+    if any(scripts) and not all(scripts):
+        yield NotUnderstood("client-reconfig-script", why="only some Sentinels have it")
+    elif any(scripts):
+        yield Unexamined(f"what the Sentinels' client-reconfig-script {scripts[0]} does")
+
+
+def _names(servers: Servers, views: Views, own: dict[str, Told]) -> Found:
+    """Name the host names on which a failover depends. Sentinels and replicas look them up in their only thread.
+
+    A container engine forgets a dead container's name, and passes the question on to a server that may never answer.
+    A full name has a zone whose server is expected to answer, even if only that the name is gone.
+    """
+    entries = [each for view in views.values() for each in (view.master, *view.replicas, *view.peers)]
+    names = sorted({each[key] for each in entries for key in ("ip", "master-host") if _is_name(each.get(key, "?"))})
+    in_containers = any(CONTAINERS in part.written for part in servers.parts.values())
+    if doubtful := [name for name in names if in_containers or name.rstrip(".").count(".") < 2]:
+        yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_BLOCKS}")
+    elif names:
+        yield Assumed(f"DNS answers at once for {', '.join(names)} when that server is gone")
+    for one in (one for one in views if one in own):
+        if (own[one].get("resolve-hostnames"), own[one].get("announce-hostnames")) == ("yes", "no"):
+            why = "without announce-hostnames, it does not show whether it watches a name that can vanish"
+            yield NotUnderstood("resolve-hostnames", one, why)
+
+
+def _is_name(host: str) -> bool:
+    with suppress(ValueError):
+        return not ipaddress.ip_address(host)
+    return host not in ("?", "", "localhost")

@@ -1,0 +1,393 @@
+"""The rules for Vault and OpenBao in manifests, and the values that repair vault-helm and openbao-helm."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any
+
+from chaosblink.conformance.charts.objects import at, each, listed, text, texts
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
+from chaosblink.report.chart_reading import FAIL_OVER, START, Expected
+
+KILL = "vault-leader-kill"
+_STORAGE = re.compile(r'(?m)(^|[{,])[ \t]*"?(storage|backend)"?[ \t]*[":={\w]')
+_REPEATABLE = re.compile(r'(?<![\w"])"?(listener|seal)"?[ \t]+"?(\w+)"?(?=\s*\{)')
+_WITHOUT_HA = ("file", "inmem", "s3", "azure", "swift", "cassandra", "mssql", "couchdb")
+_OPT_IN_HA = ("postgresql", "mysql", "dynamodb", "gcs", "etcd", "spanner", "cockroachdb")
+_OWN_NODE = re.compile(r"(\w+://)?(HOST_IP|localhost|127\.0\.0\.1)\b|$")
+_LOOPBACK = re.compile(r"localhost:|127\.|\[::1\]|$")
+"""The address of a listener that only its own pod reaches. That is also the default."""
+_HEALTH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
+_PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlock"}
+_LONGEST = 100_000
+"""The characters of the longest configuration that is parsed."""
+
+
+@lru_cache(maxsize=64)
+def _parsed(content: str) -> dict[str, Any] | None:
+    """Return a configuration in HCL 1 or JSON; None if it is invalid."""
+    import hcl
+
+    # The library keeps only the last of two blocks with the same type, so each gets a suffix.
+    content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
+    with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
+        return at(hcl.loads(content))
+    return None
+
+
+def _texts(server: Container) -> list[str]:
+    """Return the files and variables that hold a server's configuration."""
+    found = [content for path, content in server.readable.items() if re.search(r"\.(hcl|json)$", path)]
+    found.append(server.variable("(VAULT|BAO)_LOCAL_CONFIG"))
+    return [one for one in found if one and len(one) < _LONGEST and not re.search(r'(?m)^path "', one)]
+
+
+def _each(data: Any, key: str) -> list[dict[str, Any]]:
+    """Return the blocks under a key. They are a list only if there are several."""
+    return each(data, key) or ([at(data, key)] if key in at(data) else [])
+
+
+def _blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
+    """Return the type and the settings of each block such as `listener "tcp"`."""
+    found = [block for content in _texts(server) for block in _each(_parsed(content), key)]
+    return [(str(kind).partition("#")[0], one) for block in found for kind in block for one in _each(block, kind)]
+
+
+def _storage(server: Container) -> tuple[str, dict[str, Any]]:
+    """Return the storage's type and settings; no type if the manifests do not show it."""
+    if "-dev" in " ".join(server.words).split():
+        return "inmem", {}
+    return (_blocks(server, "storage") or _blocks(server, "backend") or [("", {})])[-1]
+
+
+def _listeners(server: Container) -> list[tuple[str, str]]:
+    """Return the scheme and address of each TCP listener; none if a sidecar or unseen settings may add another."""
+    if server.unseen or any(box.ports for box in server.workload.containers if box is not server):
+        return []
+    found = [one for kind, one in _blocks(server, "listener") if kind == "tcp"]
+    return [("http" if _is_on(one, "tls_disable") else "https", text(one, "address")) for one in found]
+
+
+def _is_on(settings: dict[str, Any], key: str) -> bool:
+    return text(settings, key).lower() in ("1", "true")
+
+
+def _fails(server: Container, probe: str) -> list[str]:
+    """Return the states of a running server in which a probe fails."""
+    command = " ".join(map(str, listed(server.spec, probe, "exec", "command")))
+    if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
+        return ["uninitialised", "sealed"]
+    path = text(server.spec, probe, "httpGet", "path")
+    cures = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
+    return [state for state, cure in cures.items() if "sys/health" in path and not re.search(f"[?&]{cure}", path)]
+
+
+def _has_seal(server: Container) -> bool:
+    is_written = any(kind != "shamir" and not _is_on(one, "disabled") for kind, one in _blocks(server, "seal"))
+    return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
+
+
+def _readable(release: Subject) -> Iterator[tuple[Container, Unknown | None]]:
+    for server in release.of_kind("vault"):
+        is_invalid = any(_parsed(one) is None for one in _texts(server))
+        source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
+        yield server, HOLDS if _storage(server)[0] else Unknown(f"{server} gets its configuration from {source}")
+
+
+def _repairs(pods: Workload) -> dict[str, Values]:
+    if pods.comes_from("injector-deployment.yaml"):
+        return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
+    if not (pods.comes_from("server-statefulset.yaml") and pods.labels.get("component") == "server"):
+        return {}
+    found: dict[str, Values] = {
+        "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
+        "vault-config": {"server": {"livenessProbe": {"path": _HEALTH, "execCommand": []}}},
+        "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
+        "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
+    }
+    server = pods.containers[0]
+    storage, settings = _storage(server)
+    keys = {key for content in _texts(server) for key in _parsed(content) or ["invalid"]}
+    listeners = [one.keys() - {"address", "cluster_address"} for _, one in _blocks(server, "listener")]
+    is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
+    if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
+        raft = {"enabled": True, "config": _raft_config(pods, "openbao" if server.name == "openbao" else "vault")}
+        found["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, pods.replicas), "raft": raft}}}
+    elif storage == "raft":
+        found["three"] = {"server": {"ha": {"replicas": 3}}}
+    return found
+
+
+def _raft_config(pods: Workload, home: str) -> str:
+    """Return the chart's default for Raft, with every server as a way to join."""
+    peers = [f"{pods.name}-{n}.{text(pods.object.spec, 'serviceName')}" for n in range(max(3, pods.replicas))]
+    joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
+    listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
+    storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
+    return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'
+
+
+PRODUCT = Product({"vault": "(?i)vault|bao_"}, _repairs, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",))
+
+
+@rule(
+    "vault-storage",
+    START,
+    "Vault's storage exists",
+    effect="Vault never starts",
+    fix="use Raft, with a volume claim and `retry_join`; if another release runs that Consul, turn this rule off",
+)
+def storage(release: Subject) -> Found:
+    has_consul = any("consul" in box.image for pods in release.workloads for box in pods.containers)
+    for server, unknown in _readable(release):
+        yield unknown
+        kind, settings = _storage(server)
+        if kind == "consul" and not has_consul and _OWN_NODE.match(text(settings, "address")):
+            why = f"{server} stores its data in a Consul on its own node, but the release has none"
+            lacks = "" if server.keeps() else "; it has no volume claim or `retry_join` for Raft either"
+            yield Wrong(why + lacks, values=release.repair(server.workload, "raft"))
+        elif kind not in ("", "raft", "file", "inmem") and not (kind == "consul" and has_consul):
+            yield Expected(f"the {kind} storage of {server}")
+
+
+@rule(
+    "vault-config",
+    START,
+    "Vault's configuration lets it start and serve",
+    effect="Vault exits, is restarted again and again, or cannot be reached",
+    fix="correct the path, or mount the Secret there",
+)
+def config(release: Subject) -> Found:
+    for server, unknown in _readable(release):
+        is_invalid = any(_parsed(one) is None and _STORAGE.search(one) for one in _texts(server))
+        if is_invalid and "envsubst" not in server.everything:
+            yield Wrong(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
+        yield unknown
+        pods, listeners = server.workload, _listeners(server)
+        for _, one in () if _is_injected(pods) or pods.init_containers else _blocks(server, "listener"):
+            for key in () if _is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
+                if text(one, key).startswith("/") and not server.mount_of(text(one, key)):
+                    yield Wrong(f"the {key} of {server} is in none of its volumes")
+        if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
+            yield Wrong(f"{server} listens only on the loopback address", 'set `address = "[::]:8200"`')
+        # With a `seal`, a restart unseals the server. In development mode it is never sealed.
+        states = [one for one in _fails(server, "livenessProbe") if one != "sealed" or not _has_seal(server)]
+        if states and not unknown and _storage(server)[0] != "inmem":
+            why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
+            yield Wrong(why, f"probe `{_HEALTH}`", release.repair(pods, "vault-config"))
+
+
+def _is_injected(pods: Workload) -> bool:
+    return _annotation(pods, "agent-inject") == "true"
+
+
+def _annotation(pods: Workload, name: str) -> str:
+    return pods.annotations.get(f"vault.hashicorp.com/{name}") or pods.annotations.get(f"openbao.org/{name}", "")
+
+
+@rule(
+    "vault-injection",
+    START,
+    "Vault's agent can be injected into the pods that ask for it",
+    effect="these pods are refused, or get no secret",
+    fix="set `automountServiceAccountToken: true`",
+)
+def injection(release: Subject) -> Found:
+    for pods in filter(_is_injected, release.workloads):
+        yield HOLDS
+        account = release.find("ServiceAccount", pods.namespace, text(pods.spec, "serviceAccountName"))
+        key, paths = "automountServiceAccountToken", [path for box in pods.containers for path in box.mounts]
+        has_token = (text(pods.spec, key) or text(account and account.data, key)) != "false"
+        has_own = _annotation(pods, "agent-service-account-token-volume-name") or "serviceaccount" in " ".join(paths)
+        if not (has_token or has_own) and _annotation(pods, "auth-type") in ("", "kubernetes"):
+            why = f"{pods} has no service account token, so the injector denies its pods"
+            yield Wrong(why, values=release.repair(pods, "vault-injection"))
+        folder = _annotation(pods, "secret-volume-path") or "/vault/secrets"
+        # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
+        if folder in paths and not _annotation(pods, "agent-inject-containers"):
+            yield Wrong(f"{pods} mounts {folder}, which the injector mounts a second time", "remove that mount")
+        for name in (name for name, value in pods.annotations.items() if value.startswith("{{`{{")):
+            why = f"the annotation {name} of {pods} is still escaped, so the agent writes the template itself"
+            yield Wrong(why, "do not escape an annotation that the chart does not pass through `tpl`")
+
+
+@rule(
+    "vault-quorum",
+    FAIL_OVER,
+    "Vault keeps a leader without any one of its servers",
+    effect="Vault is down for as long as that server is",
+    fix="run three servers on a storage that supports HA",
+    experiment=KILL,
+)
+def quorum(release: Subject) -> Found:
+    for server, unknown in _readable(release):
+        yield unknown
+        pods, (kind, settings) = server.workload, (_blocks(server, "ha_storage") or [_storage(server)])[0]
+        values = release.repair(pods, "raft") or release.repair(pods, "three")
+        if pods.replicas == 1:
+            yield Wrong(f"{server} has one server", values=values)
+        elif kind in _WITHOUT_HA:
+            yield Wrong(f"the {kind} storage of {server} does not support HA", values=values)
+        elif kind in _OPT_IN_HA and not _is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
+            yield Wrong(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
+        elif kind == "raft" and pods.replicas == 2:
+            yield Wrong(f"{server} has two voters, and one is no majority", values=values)
+
+
+@rule(
+    "vault-join",
+    FAIL_OVER,
+    "Every Vault server joins the Raft cluster by itself",
+    effect="a new or emptied server stays outside the cluster, so it cannot take over",
+    fix="add a `retry_join` for each server, with the scheme and port of its listener",
+    experiment=KILL,
+)
+def join(release: Subject) -> Found:
+    for server, unknown in _readable(release):
+        pods, (kind, settings) = server.workload, _storage(server)
+        if unknown:
+            yield unknown
+        elif kind == "raft" and pods.replicas > 1:
+            values = release.repair(pods, "raft")
+            yield Wrong(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
+            node_id = text(settings, "node_id")
+            if node_id and not re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id)) and _is_as_written(server):
+                yield Wrong(f"all servers of {server} have the same `node_id`", "remove `node_id`", values)
+            yield from _unreachable(release, server)
+
+
+def _unjoinable(release: Subject, server: Container) -> str:
+    """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
+    pods, settings = server.workload, _storage(server)[1]
+    joins = _each(settings, "retry_join")
+    if any("auto_join" in one for one in joins) or text(settings, "retry_join"):
+        return ""
+    urls = {text(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
+    hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
+    if not hosts:
+        near = [box for one in release.workloads if one.is_job or one is pods for box in one.containers]
+        is_scripted = any("raft join" in box.everything for box in near)
+        return "" if is_scripted else f"{server} has no `retry_join`, so each server must be joined by hand"
+    if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):
+        return f"the `retry_join` of {server} names only one server, which may be down"
+    if all(_is_no_peer(release, pods, host) for host in hosts):
+        return f"no `retry_join` of {server} names one of its pods, such as {pods.name}-0"
+    peer = re.escape(f"{pods.name}-") + r"\d+" + re.escape(f".{text(pods.object.spec, 'serviceName')}")
+    used = {re.sub(rf"://{peer}(\.[\w.-]+)?:", " on port ", url) for url in urls}
+    served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in _listeners(server)}
+    if served and not used & served and all(re.fullmatch(r"https? on port \d+", one) for one in used | served):
+        return f"the `retry_join` of {server} uses {min(used)}, but its listener has {min(served)}"
+    return ""
+
+
+def _unreachable(release: Subject, server: Container) -> Found:
+    """Yield why the leader cannot reach a server that joins."""
+    addresses = re.findall(r"""(?i)cluster_addr["']? *[=:] *["']?([^\s"']*)""", server.everything)
+    is_fixed = addresses and all(re.fullmatch(r"https?://[a-z0-9.:-]+", one) for one in addresses)
+    if is_fixed and not server.unseen and not re.search("envsubst|sed .*POD_NAME", server.everything):
+        yield Wrong(f"all servers of {server} have the same `cluster_addr`", "put the pod's own name into it")
+    peers = release.find("Service", server.workload.namespace, text(server.workload.object.spec, "serviceName"))
+    if peers and any(f".{peers.name}" in one for one in addresses) and "sealed" in _fails(server, "readinessProbe"):
+        is_published = _is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
+        why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
+        yield HOLDS if is_published else Wrong(why, "set `publishNotReadyAddresses: true` in that Service")
+
+
+def _is_no_peer(release: Subject, pods: Workload, host: str) -> bool:
+    found = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
+    return bool(found and (found[1] != pods.name or not release.find("Service", pods.namespace, found[2])))
+
+
+def _is_as_written(server: Container) -> bool:
+    """Return whether nothing replaces the `node_id` of the file; vault-helm replaces only words in capitals."""
+    is_replaced = "envsubst" in server.everything or re.search(r"sed .*(node_id|POD_NAME)", server.everything)
+    return not is_replaced and not {"VAULT_RAFT_NODE_ID", "BAO_RAFT_NODE_ID"} & server.variables.keys()
+
+
+@rule(
+    "vault-auto-unseal",
+    FAIL_OVER,
+    "A restarted Vault server unseals itself",
+    effect="a restarted server stays sealed until somebody unseals it, so each failure uses up a standby",
+    fix="add a `seal` for your KMS, or for a transit Vault",
+    experiment=KILL,
+)
+def auto_unseal(release: Subject) -> Found:
+    helpers = [box for pods in release.workloads if pods.object.kind != "Job" for box in pods.containers]
+    has_unsealer = any(re.search("operator unseal|sys/unseal|bank-vaults|unsealer", box.everything) for box in helpers)
+    for server, unknown in _readable(release):
+        if _has_seal(server) or has_unsealer or "operator unseal" in str(at(server.spec, "lifecycle")):
+            yield HOLDS
+        elif unknown or server.unseen:
+            yield unknown or Unknown(f"{server.unseen} may hold a seal for {server}")
+        elif _storage(server)[0] != "inmem":
+            yield Wrong(f"{server} has no `seal` in use, so it needs Shamir's keys")
+
+
+@rule(
+    "vault-persistence",
+    FAIL_OVER,
+    "Vault's data outlives its pod",
+    effect="a replaced pod has lost its data, and with it the secrets or its vote",
+    fix="put the storage's `path` on a volume claim",
+    experiment="vault-all-kill",
+)
+def persistence(release: Subject) -> Found:
+    for server, unknown in _readable(release):
+        kind, settings = _storage(server)
+        if kind == "inmem":
+            yield Wrong(f"{server} keeps its data in memory", "leave development mode")
+        elif kind in ("raft", "file") and not server.keeps(text(settings, "path")):
+            values = None if server.keeps() else release.repair(server.workload, "vault-persistence")
+            yield Wrong(f"the {kind} storage of {server} is on no volume claim", values=values)
+        elif kind in ("raft", "file", ""):
+            yield unknown
+
+
+@rule(
+    "vault-service",
+    FAIL_OVER,
+    "The Service for Vault's leader follows it",
+    effect="clients of that Service do not reach the leader",
+    fix='add `service_registration "kubernetes" {}`',
+    experiment=KILL,
+)
+def service(release: Subject) -> Found:
+    used = {address.found_in(release) for found in release.addresses.values() for address in found}
+    routes = " ".join(str(one.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for one in release.every(kind))
+    for server, unknown in _readable(release):
+        for one in (one for one in release.every("Service") if server.workload in release.behind(one)):
+            selector = texts(one.spec, "selector")
+            label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
+            if not label:
+                continue
+            yield unknown
+            if not unknown and "kubernetes" not in dict(_blocks(server, "service_registration")):
+                why = f"the {one} selects the label {label}, which {server} sets only with `service_registration`"
+                values = release.repair(server.workload, "raft") if _storage(server)[0] == "raft" else None
+                yield Wrong(why, values=values)
+            elif one.spec.get("publishNotReadyAddresses") is True and (one in used or f"'{one.name}'" in routes):
+                why = f"the {one} includes pods that are not ready, so it keeps a dead leader"
+                values = release.repair(server.workload, "vault-service")
+                yield Wrong(why, "set `publishNotReadyAddresses: false`", values)
+
+
+@rule(
+    "vault-injector",
+    FAIL_OVER,
+    "Pods get their secrets while one injector is down",
+    effect="during a drain, pods start without their secrets or not at all",
+    fix="run two injectors, with a disruption budget",
+)
+def injector(release: Subject) -> Found:
+    hooks = [hook for one in release.every("MutatingWebhookConfiguration") for hook in each(one.data, "webhooks")]
+    for hook in hooks if any(map(_is_injected, release.workloads)) else ():
+        place = at(hook, "clientConfig", "service")
+        found = release.find("Service", text(place, "namespace"), text(place, "name"))
+        for pods in release.behind(found) if found and re.match("vault|openbao", text(hook, "name")) else ():
+            why = f"{pods} has one pod, and its webhook has `failurePolicy: {text(hook, 'failurePolicy') or 'Fail'}`"
+            yield Wrong(why, values=release.repair(pods, "vault-injector")) if pods.replicas == 1 else HOLDS

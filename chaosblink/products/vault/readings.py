@@ -1,0 +1,158 @@
+"""Reads what Vault's conformance rules judge: the seals, Raft's members and the audit devices."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+import aiohttp
+
+from chaosblink.components import certificate_rule
+from chaosblink.components.rules import NotChecked
+from chaosblink.instances import Instance, instance_at, one_line
+from chaosblink.products.vault.description import ADMIN_TOKEN
+from chaosblink.products.vault.server import Vault, _place
+from chaosblink.products.vault.survey import RAFT
+from chaosblink.waiting import Timeout, until
+
+AUTOPILOT = "sys/storage/raft/autopilot/state"
+CONFIGURATION, HA_STATUS = "sys/config/state/sanitized", "sys/ha-status"
+_RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
+"""One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
+_CATCHES_UP_S = 2.0
+_ECHOES_S = 7
+"""Seconds within which a standby sends a heartbeat. It is less than the silence after which a member is lost."""
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A follower in Raft's configuration."""
+
+    id: str
+    name: str
+    """Its name in the platform file; empty if neither its id nor its address tells."""
+    votes: bool
+    is_healthy: bool
+    is_lost: bool
+    """Whether the leader no longer hears from it. Without autopilot's state, a member is neither healthy nor lost."""
+    has_another_id: bool = False
+    """Whether it is lost although heartbeats come from its address. It then votes, but never stands for election."""
+
+
+def seal(vault: Vault, server: Instance) -> Any:
+    return vault._request(server, "sys/seal-status")
+
+
+@dataclass(frozen=True, slots=True)
+class Health:
+    """A server's `sys/health`, and the limits of how far its clock is ahead of ours."""
+
+    said: dict[str, Any]
+    least_ahead_s: float
+    most_ahead_s: float
+
+    @property
+    def is_openbao(self) -> bool:
+        """OpenBao began with version 2, in which Vault always says whether it is the enterprise edition."""
+        return "enterprise" not in self.said and self.said["version"].startswith(tuple("23456789"))
+
+
+def health(vault: Vault, server: Instance) -> Health:
+    """Return a server's health. Its status code tells the role, so any is accepted."""
+    began = time.time()
+    said = json.loads(vault.ask(server, replace(vault.asks(vault.known), path="/v1/sys/health")).body)
+    return Health(said, said["server_time_utc"] - time.time(), said["server_time_utc"] + 1 - began)
+
+
+@dataclass(frozen=True)
+class Optional:
+    """Reads a path; None if the token may not, and nothing if this version, storage or standby does not offer it."""
+
+    path: str
+
+    def __call__(self, vault: Vault, server: Instance) -> Any:
+        try:
+            return _with_token(vault, server, self.path, '"read"')
+        except NotChecked:
+            return None
+        except ValueError as error:
+            if str(error) not in ("status:307", "status:400", "status:404", "status:405"):
+                raise
+            return {}
+
+
+def members(vault: Vault, leader: Instance) -> list[Member]:
+    """Return Raft's members except the leader."""
+    configured, health, found = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
+    with suppress(NotChecked, ValueError):  # autopilot may be turned off
+        health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
+    others = [one for one in vault.instances() if one != leader]
+    for each in (each for each in configured if not each["leader"]):
+        listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *_place(each))
+        its = health.get(each["node_id"], {})
+        is_lost = bool(its) and not its["healthy"] and not _RECENT.fullmatch(its["last_contact"])
+        name = listed.name if listed and listed != leader else ""
+        is_renamed = is_lost and each["address"] in _heard(vault, leader)
+        found.append(Member(each["node_id"], name, each["voter"], its.get("healthy", False), is_lost, is_renamed))
+    return found
+
+
+def _heard(vault: Vault, leader: Instance) -> set[str]:
+    """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
+    with suppress(NotChecked, ValueError, KeyError):
+        nodes = _with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
+        since = vault._request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
+        fresh = (x for x in nodes if x["last_echo"] and datetime.fromisoformat(x["last_echo"]).timestamp() > since)
+        return {each["cluster_address"].partition("//")[2] for each in fresh}
+    return set()
+
+
+def applied(vault: Vault, server: Instance) -> int:
+    position = vault.position(partial(vault.ask, server), vault.known)
+    return position.offset if position else 0
+
+
+def reaches(index: int, vault: Vault, standby: Instance) -> bool:
+    """Return whether Raft's log arrives. A standby that the leader cannot connect to still sends its heartbeats."""
+
+    def has_it() -> bool:
+        return bool(vault._request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
+
+    with suppress(Timeout):
+        return until(has_it, _CATCHES_UP_S, f"{standby.name} has the leader's log", every=0.2)
+    return has_it()
+
+
+def audit_devices(vault: Vault, leader: Instance) -> Any:
+    return _with_token(vault, leader, "sys/audit", '"read", "sudo"')
+
+
+def behind(vault: Vault, entrance: Instance) -> Any:
+    """Return the seal of the server that an address leads to, or else the error as a text."""
+    try:
+        return seal(vault, entrance)
+    except (aiohttp.ClientError, ValueError) as error:
+        return one_line(error)
+
+
+def certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | None:
+    host = vault.asks(vault.known).host
+    return certificate_rule.presented(server, vault.service.ca_file, host) if host else None
+
+
+def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
+    has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
+    token = vault._admin_token(leader) if has_own else vault.service.value("token")
+    try:
+        return vault._request(leader, path, token)["data"]
+    except ValueError as error:
+        if str(error) != "status:403":
+            raise
+        grant = f'use a valid token or {ADMIN_TOKEN} with `path "{path}" {{ capabilities = [{capabilities}] }}`'
+        raise NotChecked(f"the token may not read {path}", grant) from None

@@ -1,0 +1,1 @@
+"""Writes, combines and signs the results of runs."""

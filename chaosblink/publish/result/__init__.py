@@ -1,0 +1,236 @@
+"""The JSON result of `run --result`, which tests read (docs/reference/fixture.md). Its figures are the report's."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import asdict, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+import click
+
+from chaosblink import __version__
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.judgement import reruns
+from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
+from chaosblink.judgement.checkers.durability import _copies, unread
+from chaosblink.judgement.checkers.failover import leadership
+from chaosblink.judgement.checkers.finding import Kind
+from chaosblink.judgement.checkers.leaders import peers
+from chaosblink.judgement.checkers.logins import logins
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.impact.downtime import Downtime, downtimes
+from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Judged
+from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
+from chaosblink.publish.joining import platform_id
+from chaosblink.recording.recorded_run import PLAN, read_run
+from chaosblink.report.diagnosis.explanation import explained
+from chaosblink.report.figures import RoundFigures, figures
+from chaosblink.report.judged_run import with_promises
+from chaosblink.system import text_files
+
+FORMAT = 1
+"""Rises when a key is removed or changes its meaning."""
+_NOT_MEASURED = "not measured"
+
+
+def result(folder: Path, verdicts: list[Verdict] | None = None) -> dict[str, Any]:
+    """Return a run's result. `verdicts` select an experiment of a run that has no report yet."""
+    return _Measurements(folder, verdicts).content()
+
+
+def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path | None]) -> None:
+    """Write the result when the command ends, if it has `recorded` a run. An older result is removed at once."""
+
+    def write() -> None:
+        folder = recorded()
+        if folder and (folder / PLAN).exists():
+            text_files.write_text(file, json.dumps(result(folder), indent=1) + "\n")
+
+    try:
+        if file.is_symlink() or (file.exists() and not file.is_file()):
+            raise text_files.FileError(f"--result would replace {file}, which is not a plain file: name another")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+        file.unlink()
+    except OSError as error:
+        raise text_files.unwritten(file, error) from None
+    context.call_on_close(write)
+
+
+class _Missing(Exception):
+    """A figure has no value. The arguments are its state and the reason."""
+
+
+class _Measurements:
+    """The figures of a run's rounds."""
+
+    def __init__(self, folder: Path, verdicts: list[Verdict] | None) -> None:
+        self._verdicts = read_verdicts(folder) if verdicts is None else verdicts
+        self._run = read_run(folder, only=verdicts[0].experiment if verdicts else None)
+        self._experiments = [each.name for each in self._run.experiments]
+        self._options = self._run.facts.get("options") or {}
+        self._broken = [each for each in self._verdicts if each.verdict in (FAIL, UNKNOWN)]
+
+    def content(self) -> dict[str, Any]:
+        """Return what the file holds."""
+        measures = (self.outage_s, self.stages, self.lost_writes, self.failed_logins, self.leaders)
+        worst_last = sorted(self._verdicts, key=lambda each: -ORDER.index(each.verdict))
+        return {
+            "format": FORMAT,
+            "chaosblink": __version__,
+            "folder": str(self._run.folder.absolute()),
+            "platform_id": platform_id(self._run),
+            "experiments": self._experiments,
+            "strict": bool(self._options.get("strict")),
+            "fault": self._fault(),
+            "figures": {each.__name__: self._figure(each) for each in measures},
+            "verdicts": {
+                each.promise: asdict(each) | {"ignored": each.promise in self._ignored, "message": paragraph(each)}
+                for each in worst_last
+            },
+            "explanation": self._explanation(),
+            "reproduce": self._reproduce(),
+        }
+
+    def _figure(self, measure: Callable[[], object]) -> dict[str, object]:
+        if "why" in (fault := self._fault()):
+            return {"state": _NOT_MEASURED, "why": f"no fault was injected: {fault['why']}"}
+        try:
+            return {"state": "measured", "value": measure()}
+        except _Missing as missing:
+            return {"state": missing.args[0], "why": missing.args[1]}
+        except Exception as error:  # a damaged recording must fail only the tests that read this figure
+            return {"state": _NOT_MEASURED, "why": f"{type(error).__name__}: {error}"}
+
+    def outage_s(self) -> float:
+        """Return the time without writes in the worst round."""
+        worst = self._timed().worst
+        assert worst
+        return worst.ms / 1000
+
+    def stages(self) -> dict[str, float]:
+        """Return the seconds of that outage by stage, in order."""
+        sentence, stages = explained(self._timed())
+        if not stages and (sentence or self.outage_s()):
+            raise _Missing(_NOT_MEASURED, sentence or "a maintenance is not divided into stages")
+        seconds: dict[str, float] = defaultdict(float)
+        for each in stages:
+            seconds[each.stage] += each.ms / 1000
+        return dict(seconds)
+
+    def lost_writes(self) -> list[str]:
+        """Return the ids of acknowledged writes that a server lacks. Unconfirmed ones count only if promised."""
+        lost: list[str] = []
+        gaps = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
+        for each in self._rounds:
+            stores = sorted({*each.stores("all"), *(read.store for read in each.final_reads)})
+            copies = _copies(each, stores)
+            lost += dict.fromkeys(write for copy in copies for write in copy.lost)
+            gaps += [gap for store in each.stores("all") for gap in unread(each, store, {})]
+            gaps += [] if copies else ["no store was read"]
+        if gaps and not lost:
+            raise _Missing(_NOT_MEASURED, gaps[0])
+        return lost
+
+    def failed_logins(self) -> int:
+        """Count the failed logins and Locust requests of all rounds, without those in flight when the fault hit."""
+        failed = 0
+        for each in self._rounds:
+            if not each.on(LOGIN):
+                raise _Missing(_NOT_MEASURED, "no user logged in; add `identity` to the platform file")
+            failed += sum(len(logins(each, client.path).failed) for client in each.users_of(LOGIN))
+        if gaps := self._reasons(UNKNOWN, "logins"):
+            raise _Missing(_NOT_MEASURED, gaps[0])
+        if late := self._reasons(NOT_TIMED, "logins"):
+            raise _Missing(NOT_TIMED, late[0])
+        if "logins" in self._ignored.values():
+            raise _Missing(NOT_TIMED, "--slow-machine ignores late logins")
+        thin = [why for each in self._rounds if (why := too_thin(each, LOGIN, each.hit_at))]
+        if thin and not failed and not self._reasons(PASS, "logins"):
+            raise _Missing(_NOT_MEASURED, thin[0])
+        return failed
+
+    def leaders(self) -> dict[str, str]:
+        """Return the leaders of the first round, which is the one in which a `during` block ran."""
+        first = self._rounds[0]
+        if first.led == SERVERS and len(stores := first.stores("all")) == 1:
+            first = replace(first, settings=first.settings | {"led": stores[0].partition("-")[0]})
+        before, changes = peers(first).leader_at(first.hit_at), leadership(first, returns=True)
+        if before and not changes.new_leader and self._reasons(PASS, "leader_stays"):
+            return {"before": before.server, "after": before.server}
+        if not before or not changes.new_leader:
+            raise _Missing(_NOT_MEASURED, changes.why or "no leader was seen")
+        return {"before": before.server, "after": changes.new_leader}
+
+    def _explanation(self) -> str:
+        """Say where the seconds went, and which promises were not kept."""
+        reasons = {each.why: f"not kept: {each.sentence}: {each.why}" for each in self._broken}
+        return "\n".join(filter(None, [explained(self._downtime)[0] if self._downtimes else "", *reasons.values()]))
+
+    def _reproduce(self) -> str:
+        """Return the command that repeats a broken round, or else the slowest."""
+        commands = [each.reproduce for each in self._broken]
+        if self._downtimes and (worst := self._downtime.worst):
+            commands.append(self._run.command(worst.round.recorded))
+        return next(filter(None, commands + [each.reproduce for each in self._verdicts]), "")
+
+    def _fault(self) -> dict[str, str]:
+        """Say whether every round had its fault."""
+        if not self._rounds and all(each.verdict == NOT_RUN for each in self._verdicts):
+            return {"state": NOT_RUN, "why": self._verdicts[0].why}
+        if not self._rounds or any(each.t0 is None for each in self._rounds):
+            return {"state": "not injected", "why": next((each.why for each in self._broken), "see the report")}
+        return {"state": "injected"}
+
+    @cached_property
+    def _rounds(self) -> list[Round]:
+        return [one for each in self._run.experiments for one in each.rounds]
+
+    @cached_property
+    def _judged(self) -> dict[str, list[Judged]]:
+        return with_promises(self._run, [asdict(each) for each in self._verdicts])
+
+    @cached_property
+    def _ignored(self) -> dict[str, str]:
+        """The checker of each broken promise that `--slow-machine` lets pass."""
+        pairs = [pair for each in self._judged.values() for pair in each if self._options.get("slow_machine")]
+        return {
+            one.id: one.checker for row, one in pairs if reruns.is_late(row["verdict"], row["measured"], one.checker)
+        }
+
+    @cached_property
+    def _downtimes(self) -> list[Downtime[RoundFigures]]:
+        measured = {
+            name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
+        }
+        return [each for name, rounds in measured.items() for each in downtimes(self._judged.get(name, []), rounds)]
+
+    @property
+    def _downtime(self) -> Downtime[RoundFigures]:
+        return max(self._downtimes, key=lambda each: each.worst.ms if each.worst else -1)
+
+    def _timed(self) -> Downtime[RoundFigures]:
+        """Return the longest time without writes, unless it was not measured or its promise is not timed."""
+        every, worst = self._downtimes, self._downtime.worst
+        amiss = [each for each in every if not each.in_time]
+        broken = {each.checker for each in amiss if each.verdict == FAIL}
+        late = self._reasons(NOT_TIMED, *(each.checker for each in amiss if each.verdict == NOT_TIMED))
+        if late and not broken:
+            raise _Missing(NOT_TIMED, late[0])
+        if not all(away.complete for each in every for away in each.rounds):
+            raise _Missing(_NOT_MEASURED, "writes were not back at the end of the round")
+        gaps = self._reasons(UNKNOWN, "recording", *(each.checker for each in every if each.verdict == UNKNOWN))
+        if gaps or worst is None:
+            raise _Missing(_NOT_MEASURED, gaps[0] if gaps else "no client wrote after the fault")
+        if broken and broken <= {*self._ignored.values()}:
+            raise _Missing(NOT_TIMED, "--slow-machine ignores late times")
+        return self._downtime
+
+    def _reasons(self, word: str, *checkers: str) -> list[str]:
+        pairs = (pair for each in self._judged.values() for pair in each)
+        return [row["why"] for row, promise in pairs if row["verdict"] == word and promise.checker in checkers]

@@ -1,0 +1,196 @@
+"""Signs a run: checks the decision against the verdicts, puts it on the page, and signs the folder with that page."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from textwrap import shorten
+
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.deciding.outcome import JUDGED, Outcome, decide
+from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, word_of
+from chaosblink.judgement.impact.rulings import key as _key
+from chaosblink.judgement.verdicts import write_verdicts
+from chaosblink.publish.outputs import mirror, render
+from chaosblink.recording.recorded_run import CHART, IMAGES, Run, check_folder, read_object, read_run
+from chaosblink.recording.releases import rate_in
+from chaosblink.report.conditions import _tested, pairs
+from chaosblink.report.verdict_view import Row, _does_not_apply, _follows_promises, _is_conformance, read_rows
+from chaosblink.signoff import signature
+from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
+from chaosblink.signoff.signature import Decision, Scope, Statement
+from chaosblink.system import schemas, text_files
+
+_LOAD_IS_SENT = "recording-counts"
+"""The promise that is kept only if the stated load was sent."""
+_MOST_SKIPPED = 0.1
+"""A signature rests on conformance only if at most this share of the tests that apply was not run."""
+LONGEST = 300
+"""The most characters in a name, a note or a reason, which must fit into the box on the first page."""
+
+
+def sign(run: Path, decision: Decision, key: Path) -> Decision:
+    """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
+    check_folder(run)
+    files = _files_to_sign(run, decision)
+    with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
+        draft, decision, outcome = _judged(run, Path(scratch), decision)
+        rows = [*outcome.rows, *outcome.overruled]
+        _check_names(decision, rows)
+        _check_waivers(decision, rows)
+        with _naming(run, draft):
+            render(draft, decision=decision)
+        _seal(draft, run, files, decision, key)
+    return decision
+
+
+def _files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
+    """Return the digests of a folder's files; PlatformError if it cannot be signed."""
+    signature.check_unsigned(folder)
+    _check_wording(decision)
+    if not os.access(folder, os.W_OK):
+        raise PlatformError(f"{folder} is not writable: sign a copy of it")
+    files = digests(folder)
+    if special := [name for name, kind in files.items() if kind == SPECIAL]:
+        raise PlatformError(f"{folder / special[0]} is a {SPECIAL}: remove it, or sign a copy made with `cp -rL`")
+    return files
+
+
+def _judged(run: Path, scratch: Path, decision: Decision) -> tuple[Path, Decision, Outcome]:
+    """Judge a draft of the run again. Return it, the decision with its known failures and scope, and the outcome."""
+    draft = mirror(run, scratch)
+    with _naming(run, draft):
+        shown = _words(read_rows(draft, []))
+        write_verdicts(draft)
+    rows = read_rows(draft, [])
+    judged = _words(rows)
+    if other := [name for name in shown if judged.get(name) != shown[name]]:
+        step = "run `chaosblink report` on it and read the report again"
+        raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
+    outcome = decide(draft, rows)
+    scope = completed(replace(_scope(rows), warnings=outcome.warnings), draft)
+    return draft, replace(_with_known(decision, outcome), scope=scope), outcome
+
+
+@contextmanager
+def _naming(run: Path, draft: Path) -> Iterator[None]:
+    """Let errors name the original, because the user can repair only that."""
+    try:
+        yield
+    except text_files.FileError as error:
+        raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
+
+
+def _seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
+    """Sign the folder's `files` and those of its draft, and then move the draft's changes into it."""
+    written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
+    signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
+    signature.sign(draft, Statement(decision, signed, digests_with_lf(draft, signed)), key)
+    _install(draft, folder, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
+
+
+def _with_known(decision: Decision, outcome: Outcome) -> Decision:
+    """Add a waiver for each known failure that has not expired by today, unless the signer gave one."""
+    added = [
+        waiver
+        for name, waiver in outcome.known.items()
+        if decision.accepted and not waiver.expired and not any(own.covers(name) for own in decision.waivers)
+    ]
+    return replace(decision, waivers=[*decision.waivers, *added])
+
+
+def _scope(rows: list[Row]) -> Scope:
+    without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
+    for row in rows:
+        if (reasons := without.get(word_of(row))) is not None:
+            reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
+    ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
+    tests = [word_of(row) for row in rows if _is_conformance(row) and not _does_not_apply(row)]
+    if tests.count(NOT_RUN) > _MOST_SKIPPED * len(tests):
+        ran.discard("conformance")
+    proven = {row["experiment"] for row in rows if row["promise"] == _LOAD_IS_SENT and word_of(row) == PASS}
+    return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
+
+
+def completed(scope: Scope, folder: Path) -> Scope:
+    """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
+    run, rounds, loads, rates = read_run(folder), {}, {}, {}
+    for name in (each.name for each in run.experiments if each.name in scope.experiments):
+        every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
+        ended = [each for each in every if each and not each.get("ended_early")]
+        starts = {each.get("monotonic_ns", place) for place, each in enumerate(ended) if not each.get("repeats")}
+        rounds[name] = len(starts)  # a copy of a round is not another round
+        loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
+        rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
+    tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
+    subject, tested = str(run.facts.get("subject") or ""), list(filter(None, [_tested(run.facts)]))
+    scope = replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=tested)
+    return replace(scope, chart=dict(pairs(run.facts.get(CHART))), images=_images(run))
+
+
+def _images(run: Run) -> dict[str, list[str]]:
+    """Return the digests of each image that ran, in any shard."""
+    found: dict[str, set[str]] = {}
+    for facts in run.facts_with_shards:
+        for name, ran in facts.get(IMAGES, {}).items():
+            found.setdefault(name, set()).update(ran)
+    return {name: sorted(ran) for name, ran in found.items()}
+
+
+def _install(draft: Path, run: Path, files: list[str]) -> None:
+    """Copy all files before replacing any, so that a full disk leaves the run as it was."""
+    with tempfile.TemporaryDirectory(dir=run) as near:
+        for copy in [shutil.copyfile(draft / name, Path(near, name)) for name in files]:
+            copy.replace(run / copy.name)
+
+
+def _words(rows: list[Row]) -> dict[str, str]:
+    return {_key(row): word_of(row) for row in rows}
+
+
+def _check_wording(decision: Decision) -> None:
+    if not decision.by.strip():
+        raise PlatformError("the signer has no name (the default is the key's comment): give yours with --by")
+    if decision.waivers and not decision.accepted:
+        raise PlatformError("a rejected run has no waivers: leave out --reject or --waive")
+    for waiver in decision.waivers:
+        if waiver.expired:
+            raise PlatformError(f"the waiver of {waiver.promise} ended on {waiver.until}: give a later date")
+        if not waiver.reason.strip():
+            raise PlatformError(f"the waiver of {waiver.promise} has no reason: give one")
+    for text in (decision.by, decision.note, *(waiver.reason for waiver in decision.waivers)):
+        if control := [each for each in text if not signature.is_text(each)]:
+            raise PlatformError(f"{text[:30]!r} contains {control[0]!a}: use one line without control characters")
+        if len(text) > LONGEST:
+            raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
+
+
+def _check_names(decision: Decision, rows: list[Row]) -> None:
+    words = _words(rows)
+    for waiver in decision.waivers:
+        if not any(map(waiver.covers, words)):
+            hint = schemas.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
+            raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
+
+
+def _check_waivers(decision: Decision, rows: list[Row]) -> None:
+    if not decision.accepted:
+        return
+    words = _words(rows)
+    if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
+        raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
+    repeated = {_key(row) for row in rows if _follows_promises(row)}
+    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
+    if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
+        named = names([key.lstrip("/") for key in left])
+        if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
+            named += f" (could not be judged: {shorten(why, LONGEST)})"
+        elif all(words[key] == NOT_TIMED for key in left):
+            named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
+        raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

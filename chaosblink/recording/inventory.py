@@ -1,0 +1,114 @@
+"""Lists the evidence that a run's folder has held, so that a file which is lost or cut short is noticed.
+
+The list only grows. A loss therefore counts until the file is restored, however often the run is judged.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from pathlib import Path, PurePath
+from typing import Any
+
+import msgspec
+
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.recording import releases
+from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.system import text_files
+
+FILE = "inventory.json"
+VERDICTS = "verdicts.json"
+REMEDY = "restore the folder, or run again"
+_OF_THE_RUN = (RUN, "plan.json", "promises.json", "circumstances.json", "conformance.json", "tests.jsonl")
+_OF_ROUNDS = ("*/round-*/*.json", "*/round-*/*.jsonl")
+"""The files that can hold a failure. Logs decide nothing, and the report's files are made from the others."""
+
+
+class _Inventory(msgspec.Struct):
+    """The content of inventory.json."""
+
+    files: dict[str, int]
+    """The number of entries in each file, by its path in the run's folder."""
+
+
+def lost(run: Path) -> list[str]:
+    """Return a clause for each file or round that is missing or cut short; FileError if the list is damaged."""
+    return list(dict.fromkeys(why for name, had in _listed(run).items() if (why := _loss(run, name, had))))
+
+
+def check_whole(run: Path) -> None:
+    """Raise FileError if the run has lost any evidence."""
+    if found := lost(run):
+        raise text_files.FileError(f"{run}: {names(found)}; {REMEDY}")
+
+
+def check(run: Path, name: str) -> None:
+    """Raise FileError if the run has lost this file, so that no new file can take its place."""
+    if not (run / name).exists() and name in _listed(run):
+        raise text_files.FileError(f"{run / name} is missing, and may have held a failure; {REMEDY}")
+
+
+def extend(run: Path) -> None:
+    """Add the files that the folder holds now."""
+    listed = _listed(run)
+    _write(run, listed | {name: max(count, listed.get(name, 0)) for name, count in _present(run).items()})
+
+
+def replace(run: Path) -> None:
+    """List only the files that the folder holds now. This is for the run's own process, which may rename rounds."""
+    _write(run, _present(run))
+
+
+def _loss(run: Path, name: str, had: int) -> str:
+    file = run / name
+    if not file.is_file():
+        return f"{name if file.parent.is_dir() else PurePath(name).parent} is missing"
+    has = _entries(file)
+    return f"{name} is cut short, with {has} of {had} entries" if has < had else ""
+
+
+def _present(run: Path) -> dict[str, int]:
+    files = (file for pattern in (*_OF_THE_RUN, *_OF_ROUNDS) for file in sorted(run.glob(pattern)))
+    return {file.relative_to(run).as_posix(): _entries(file) for file in files if file.is_file()}
+
+
+def _entries(file: Path) -> int:
+    """Return the number of a file's lines, or of the items in its JSON list. An object is 1, and a damaged file 0."""
+    with suppress(OSError, ValueError):
+        if file.suffix == ".jsonl":
+            return file.read_bytes().count(b"\n")
+        content = json.loads(file.read_bytes())
+        return len(content) if isinstance(content, list) else 1
+    return 0
+
+
+def _listed(run: Path) -> dict[str, int]:
+    """Return the list. A run without one has had at least the files from which its verdicts were made."""
+    if (run / FILE).exists():
+        stored = read_object(run / FILE, {})
+        text_files.check_format(stored, run / FILE)
+        try:
+            listed = msgspec.convert(stored, _Inventory).files
+        except msgspec.ValidationError:
+            raise text_files.FileError(f"{run / FILE} is damaged; {REMEDY}") from None
+    else:
+        listed = releases.files_behind(stored_verdicts(run / VERDICTS), read_object(run / RUN, {}))
+    return {name: count for name, count in listed.items() if _is_evidence(PurePath(name))}
+
+
+def _is_evidence(name: PurePath) -> bool:
+    is_inside = not name.is_absolute() and ".." not in name.parts
+    return str(name) in _OF_THE_RUN or (is_inside and any(map(name.match, _OF_ROUNDS)))
+
+
+def stored_verdicts(file: Path) -> list[dict[str, Any]]:
+    """Return the entries of a file of verdicts; none if it is missing or damaged."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=list[dict[str, Any]])
+    except (OSError, msgspec.DecodeError):
+        return []
+
+
+def _write(run: Path, files: dict[str, int]) -> None:
+    text_files.write_text(run / FILE, json.dumps({"format": text_files.FORMAT, "files": files}, indent=1) + "\n")

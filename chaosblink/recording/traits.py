@@ -1,0 +1,117 @@
+"""What a fault declares about itself, so that no other module needs to know it by name."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from chaosblink.system import plugins
+
+RECORDED = ("removes", "sudden", "planned", "hangs", "freezes", "silent")
+"""The traits that a round's timeline keeps, because a report cannot import the fault."""
+
+
+@dataclass(frozen=True, slots=True)
+class Card:
+    """A way in which storms use a fault. A new or moved card changes the waves of every seed."""
+
+    place: int
+    """Its place in the deck, before that is shuffled."""
+    arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    not_on: tuple[str, ...] = ()
+    """The kinds of platform whose storms leave it out."""
+    only_if: str = ""
+    """An attribute of a store's class that must be true."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Traits:
+    """The attribute `traits` of a fault's class. A subclass is another fault, and does not inherit them."""
+
+    removes: Literal["", "server", "pod", "node", "other"] = ""
+    """What it takes out of service. A pod is told before it leaves."""
+    sudden: bool = False
+    """A leader has no time to hand over."""
+    planned: bool = False
+    """A leader is asked to hand over."""
+    hangs: bool = False
+    """The victim lives on, but does not answer on its open connections."""
+    freezes: bool = False
+    """Only the server's processes stand still, and they resume when the fault ends."""
+    silent: bool = False
+    """The victim dies, and no connection is reset."""
+    holds_down: bool = False
+    """The victim stays dead until the fault ends, even without the argument `stays_down`."""
+    disk: Literal["", "slow", "full"] = ""
+    """What it does to a disk. Its undo then waits until the victims work, which is not part of the fault."""
+
+    done: str = ""
+    """What happens to a victim, as in `killed`. With it, a platform file gets experiments that take servers away."""
+    way: str = ""
+    """The end of those experiments' names, if it is not the fault's name."""
+    splits: bool = False
+    """Several victims would also lose each other, so those experiments take one at a time."""
+
+    lasting: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """The arguments that make it last until its undo. Only a fault that would end by itself has any."""
+    staged: Mapping[str, Any] | None = field(default=None, hash=False)
+    """Its arguments in an experiment that waits for a stage of the failover; None if those cannot use it."""
+    cards: tuple[Card, ...] = ()
+
+    builds_on: tuple[str, ...] = ()
+    """What a server outside a cluster must allow: `kill`, `stop`, `pause` or `isolate`."""
+    basic: bool = False
+    """Every consent to a platform file covers it, also one that an earlier release has stored."""
+    consent: str = ""
+    """What the user is told before agreeing to it."""
+    on_request: bool = False
+    """The user is asked only when a run needs it, and `--all` leaves it out."""
+
+    by_agents: bool = False
+    """In a cluster, the agent of the victim's node injects it. Agents know only the engine's own faults."""
+    right: str = ""
+    """The value of `allow --also` that it needs in a user's cluster."""
+
+
+def declared(fault: str) -> Traits | None:
+    """Return a fault's traits; None if its class declares none, or it is not installed."""
+    is_installed = fault in plugins.installed("faults")
+    return getattr(plugins.load("faults", fault), "__dict__", {}).get("traits") if is_installed else None
+
+
+def of(fault: str) -> Traits:
+    """Return a fault's traits, or else the defaults."""
+    return declared(fault) or Traits()
+
+
+def of_engine() -> dict[str, Traits]:
+    """Return the traits of the engine's own faults, in order of name. This imports a cluster's client."""
+    points = sorted(plugins.installed("faults").items())
+    return {name: of(name) for name, point in points if point.module.startswith("chaosblink.")}
+
+
+def of_agents() -> list[str]:
+    """Return the faults that a node's agent injects."""
+    return [name for name, traits in of_engine().items() if traits.by_agents]
+
+
+def rights() -> dict[str, str]:
+    """Return the faults that need a value of `allow --also`, and that value."""
+    return {name: traits.right for name, traits in of_engine().items() if traits.right}
+
+
+def holds_down(fault: str, arguments: Mapping[str, Any]) -> bool:
+    """Return whether a fault with these arguments keeps its victims dead until it ends."""
+    return bool(arguments.get("stays_down")) or of(fault).holds_down
+
+
+def at_a_stage(fault: str) -> dict[str, Any]:
+    """Return the arguments of a fault in an experiment that waits for a stage of the failover."""
+    return dict(of(fault).staged or {})
+
+
+def for_timeline(fault: str) -> dict[str, Any]:
+    """Return the data that tells a report about a fault; empty if it declares no traits."""
+    traits = declared(fault)
+    return {"traits": {name: getattr(traits, name) for name in RECORDED}} if traits else {}

@@ -1,0 +1,285 @@
+"""Turns a fault's broken promises into findings: what happened, why, and what to do.
+
+Promises that break together share one finding: about the data, the service, leader changes, or a missing server.
+A cause is named only if the round has recorded it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from chaosblink.components.advice import _Likely
+from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
+from chaosblink.judgement.impact.downtime import Downtime, downtimes
+from chaosblink.judgement.impact.rulings import FAIL, Judged, Ruling, ruling
+from chaosblink.judgement.impact.single_points import CHECKER
+from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.recording.releases import cause_and_fix
+from chaosblink.report.diagnosis import application, clues, harms
+from chaosblink.report.diagnosis.explanation import PRICE, Spent, _divided, explained
+from chaosblink.report.diagnosis.likely_settings import _named, advice_for
+from chaosblink.report.figures import RoundFigures
+
+_IN_HEADLINE = (
+    *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),
+    *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
+)
+"""The facts that add nothing to the headline."""
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """One finding, and the ids of the `promises` that it stands for."""
+
+    headline: str = ""
+    happened: list[str] = field(default_factory=list)
+    causes: list[str] = field(default_factory=list)
+    logged: str = ""
+    """The most severe line that was new in a server's log."""
+    fixes: list[str] = field(default_factory=list)
+    next_step: str = ""
+    """Where to look if no fix is known."""
+    alternative: str = ""
+    also: list[str] = field(default_factory=list)
+    evidence: str = ""
+    """A path in the run's folder."""
+    promises: list[str] = field(default_factory=list)
+    names_two_leaders: bool = False
+    likely_settings: list[str] = field(default_factory=list)
+    """Those of its fault's `likely_settings` that `causes` and `fixes` repeat."""
+
+    def lines(self) -> list[tuple[str, str]]:
+        """Return the labels and texts below the headline."""
+        labelled = {
+            "": " ".join(self.happened),
+            "Why": " ".join(self.causes),
+            "Log": self.logged,
+            "Fix": " ".join(self.fixes),
+            "Next": "" if self.fixes else self.next_step,
+            "Or": self.alternative,
+            "Also broken": "; ".join(self.also),
+        }
+        return [(label, text) for label, text in labelled.items() if text]
+
+
+def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
+    """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
+    found, left = [], [each for each in map(ruling, judged) if each.verdict == FAIL]
+    for checkers, explain in _TOPICS:
+        broken = [each for name in checkers for each in left if each.checker == name]
+        if not broken or not rounds:
+            continue
+        one, covered = _worst_round(broken[0], rounds), list(broken)
+        if checkers is harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
+            covered += [each for each in left if each.checker in harms.LEADERS]
+        left = [each for each in left if each not in covered]
+        told = explain(broken[0], one, downtimes(judged, [one])[0])
+        if checkers is harms.SERVICE:
+            told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
+        headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
+        likely = advice_for(settings, [each.source for each in broken], rounds)
+        advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
+        which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
+        found.append(
+            replace(
+                told,
+                headline=headline,
+                happened=which + told.happened,
+                causes=[cause for cause, *_ in advice] + told.causes,
+                fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
+                also=also if covered == broken else [*also, "the old leader kept leading"],
+                likely_settings=[*map(str, likely)],
+                promises=[each.source[1].id for each in covered],
+            )
+        )
+    return found
+
+
+def _worst_round(broken: Ruling, rounds: Sequence[RoundFigures]) -> RoundFigures:
+    """Return the round with the highest figure among those that broke a promise. One without a figure never ended."""
+    counted = (one.recorded.number for one in rounds if str(one.recorded.number) not in broken.not_counted)
+    figures = dict(zip(counted, broken.rounds, strict=False))
+    return max(_named(broken.source[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
+
+
+def _data(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+    stores = one.recorded.stores(broken.stores or "all")
+    happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
+    both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
+    fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if both else []
+    if both:
+        happened.append(f"There were two leaders: {both.old} and {both.new} both led for {both.duration}.")
+    if happened:
+        step = "Check that a write is acknowledged only after a second server has stored it."
+    else:
+        step = "Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."
+    if not happened and broken.checker not in harms.READS:
+        happened = _reason(broken, one)
+    evidence = _file(one, LOST_WRITES, WALL_EVENTS)
+    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
+
+
+def _service(broken: Ruling, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
+    explanation, stages = explained(downtime)
+    is_single_point = broken.checker == CHECKER
+    if in_time := _in_time(broken, downtime):
+        explanation, stages = "", []
+    happened = [*_reason(broken, one), *_failed_requests(broken, one, stages)]
+    if broken.needed_undo:
+        happened.insert(0, "Service returned only when the test ended the fault.")
+    if explanation and downtime.worst:
+        happened.insert(0, _divided(downtime.worst, stages, mark="") if stages else explanation)
+    causes = [f"{each.cause}." for each in stages if each.cause]
+    obstacles = one.evidence.obstacles
+    end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
+    accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
+    is_about_logins = broken.checker == "logins" or LOGIN in broken.paths
+    logins = one.evidence.logins if is_about_logins else None
+    changes, next_step = (logins.causes, logins.next_step) if logins and not is_single_point else ([], "")
+    if accounted:
+        logged = ""
+    elif logins and not (stages or changes or in_time):
+        logged = clues.of_logins(one, logins)
+    else:
+        only_crashes = in_time or bool(changes and not stages)
+        logged = clues.most_severe(one.recorded, end_ms, only_crashes, one.evidence.calm_ms)
+    return Diagnosis(
+        happened=happened,
+        causes=[*causes, *map(_sentence, obstacles), *changes],
+        logged=logged,
+        fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
+        next_step=next_step if changes and not stages else _where_to_look(one, stages, is_single_point),
+        alternative=_higher_limit(broken),
+        evidence=_logs(one),
+    )
+
+
+def _in_time(broken: Ruling, downtime: Downtime[RoundFigures]) -> bool:
+    """Return whether the time without writes has no part in a finding."""
+    return downtime.in_time and broken.checker != CHECKER
+
+
+def _with_other_clients(told: Diagnosis, broken: Ruling, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
+    """Say if our own writes were quicker. If only the application never returned, the servers explain nothing."""
+    if not (outage := application.left_behind(broken, judged, one)):
+        quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(judged, [one])[0]) else []
+        return replace(told, happened=[*told.happened, *quick])
+    times = application.both_times(outage, judged, one)
+    if outage.whole_ms is not None:
+        return replace(told, happened=[times, *told.happened])
+    happened = [times, *_failed_requests(broken, one, ())]
+    return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=told.evidence)
+
+
+def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
+    if not (dead := names(one.evidence.dead)):
+        return told
+    return replace(
+        told,
+        causes=[f"{dead} stopped running, although the fault hit another server.", *told.causes],
+        next_step=f"Read the last log lines of {dead}. A process must survive a lost connection, or be restarted.",
+    )
+
+
+def _missing_server(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+    return Diagnosis(
+        happened=_reason(broken, one),
+        causes=[*map(_sentence, one.evidence.obstacles)],
+        logged=clues.of_victim(one.recorded),
+        next_step="Check that every server has rejoined by now. Its log should show what held it up.",
+        alternative=_higher_limit(broken),
+        evidence=_logs(one),
+    )
+
+
+def _leader_changes(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+    return Diagnosis(
+        happened=_reason(broken, one),
+        logged=clues.most_severe(one.recorded, calm_ms=one.evidence.calm_ms),
+        next_step="Find each change in the logs: a short timeout, or an old leader that returns, can cause one.",
+        evidence=_file(one, WALL_EVENTS),
+    )
+
+
+_TOPICS = (
+    (harms.DATA, _data),
+    (harms.SERVICE, _service),
+    (harms.LEADERS, _leader_changes),
+    (harms.SERVERS, _missing_server),
+)
+
+
+def _reason(broken: Ruling, one: RoundFigures) -> list[str]:
+    facts = [fact for fact in broken.facts() if fact.get("round") == one.recorded.number]
+    news = [fact["text"] for fact in facts if not is_about(fact, *_IN_HEADLINE)]
+    return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
+
+
+def _failed_requests(broken: Ruling, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
+    """Yield the clients' most frequent error, preferably from the time that nothing else explains."""
+    unexplained = [each for each in stages if each.unexplained]
+    said = Counter(text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms)
+    if said:
+        yield f'Clients were told "{said.most_common(1)[0][0]}".'
+        return
+    paths = [one.recorded.named(path) for path in broken.paths]
+    quotes = {text for _, text in one.evidence.errors}
+    for path, _, reason, count in one.errors:
+        if reason and (LOGIN if path == LOCUST else path) in paths:
+            said[reason] += count
+    for reason, count in said.most_common(1):
+        errors = Errors(count, reason, reason if reason in quotes else "")
+        yield f"Of {said.total():,} failed requests, {errors.worded(plain=True)}."
+
+
+def _shorter_waits(stages: Sequence[Spent]) -> Iterator[str]:
+    """Yield the advice to lower the settings that account for the longest stage, if any do."""
+    if (longest := max(stages, key=lambda each: each.ms, default=None)) and longest.settings:
+        yield f"Lower {' or '.join(f'`{name}`' for name in longest.settings)}."
+        yield from [f"{longest.limit}."] if longest.limit else []
+        yield PRICE
+
+
+def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: bool) -> str:
+    course, victims = one.course, names(victims_of(one.recorded))
+    replaced = course.leader_ms is not None and course.leader_ms < (course.undone_ms or float("inf"))
+    if one.maintenance:
+        return "Find the step of your command that caused it on the report's timeline."
+    if stages and course.leader_was_hit and (course.restarted or not replaced):
+        return f"No other server took over from {victims}. Check that your failover reacts to this fault in time."
+    if is_single_point:
+        return f"Add a server that takes over from {victims}, or list it in `accepted_single_points`."
+    if stages:
+        longest = max(stages, key=lambda each: each.ms)
+        span = f"from {longest.start_ms / 1000:.0f} to {longest.end_ms / 1000:.0f} s after the fault"
+        step = f"No setting that we know explains the time {span}. Read the servers' logs of that time."
+        return step if clues.server_logs(one.recorded) else f"{step} `log:` in your --platform file records them."
+    return (
+        "Check the timeouts, retries and connection pools of the applications and proxies between users and the data."
+    )
+
+
+def _higher_limit(broken: Ruling) -> str:
+    """Name the key that holds the limit, unless no limit would help."""
+    _, promise = broken.source
+    if not promise.bound_key or broken.needed_undo or not broken.exceeded:
+        return ""
+    return f"If that time is acceptable, raise `{promise.bound_key}` in your --platform file."
+
+
+def _logs(one: RoundFigures) -> str:
+    return _file(one, "logs" if clues.server_logs(one.recorded) else WALL_EVENTS)
+
+
+def _file(one: RoundFigures, *wanted: str) -> str:
+    folder = one.recorded.folder
+    return "/".join([one.recorded.experiment, folder.name, *[name for name in wanted if (folder / name).exists()][:1]])
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:]}."

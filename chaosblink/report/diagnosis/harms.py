@@ -1,0 +1,83 @@
+"""Says in a few words what went wrong when a promise is broken. The promise itself says what should have happened."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from chaosblink.history import OWN_PATH, kind_of, store_of
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import What, is_about, names, seconds
+from chaosblink.judgement.impact.downtime import downtimes
+from chaosblink.judgement.impact.measured import total
+from chaosblink.judgement.impact.rulings import Ruling
+from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.report.cells.answer import AFTER
+from chaosblink.report.cells.data import allowed
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.verdict_view import counted
+
+READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
+DATA = {
+    "durability": "{loss}",
+    "bounded_loss": "{loss}",
+    "single_leader": "two leaders accepted writes",
+    "steps_down": "the old leader did not step down in time",
+    **READS,
+}
+"""The harm by checker. In each of these tables, the first one that is broken makes the headline."""
+SERVICE = {
+    "served_without": "there was no service without {victims}",
+    **dict.fromkeys(("outage", "after_heal", "each_outage"), "{clients} {down}"),
+    **dict.fromkeys(("applications", "each_stock_outage"), "client libraries{libraries} {down}"),
+    "total_outage": "the interruptions added up to more than allowed",
+    "logins": "logins failed, although none may",
+    "recovers_unaided": "service did not recover by itself",
+    "normal_service": "service stayed worse than before the fault",
+}
+LEADERS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more often than allowed")
+SERVERS = {"redundancy": "a server {back}"}
+
+
+def harm(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+    """Return the harm as a clause, with the figure that broke the limit."""
+    limit = seconds(broken.bound)
+    took = f"{seconds(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
+    late = [fact for fact in broken.facts() if not is_about(fact, What.UNUSED_LIBRARY)]
+    libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.get("clients", ())))
+    worst_facts = [fact for fact in broken.facts() if fact.get("ms") == broken.worst]
+    is_unsteady = worst_facts and all(is_about(fact, What.UNSTEADY) for fact in worst_facts)
+    down = f"did not recover for good within {limit}" if is_unsteady else f"were down for {took}"
+    return (DATA | SERVICE | LEADERS | SERVERS)[broken.checker].format(
+        loss=_loss(broken, rounds) if broken.checker in DATA else "",
+        victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
+        clients=_clients(broken, rounds),
+        libraries=f" ({names(libraries)})" if libraries else "",
+        down=down if broken.ended else f"did not recover (limit {limit})",
+        back=f"was missing for {took}" if broken.exceeded else f"was not back in service within {limit}",
+    )
+
+
+def _clients(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+    if own := [store_of(path).removeprefix(OWN_PATH) for path in broken.paths if path.startswith(OWN_PATH)]:
+        return f"requests to {names(own)}"
+    if LOGIN not in broken.paths:
+        return "reads" if all(path.endswith("/read") for path in broken.paths) else "writes"
+    return "logins" if len(broken.paths) == 1 or downtimes([broken.source], rounds)[0].in_time else "writes or logins"
+
+
+def _loss(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+    chosen = broken.stores or "all"
+    stores = total([each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)])
+    where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
+    terms = f" (allowed: {allowed(broken)})" if broken.checker == "bounded_loss" else ""
+    counts = [
+        (stores.lost, "acknowledged write", f"lost{where}{terms}"),
+        (stores.phantom, "write", "stored although refused or never sent"),
+        (stores.duplicate, "write", "stored twice"),
+    ]
+    said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
+    return ", and ".join(said) or (
+        "existing data has vanished"
+        if broken.facts(What.VANISHED)
+        else "a server's data differs from what was acknowledged"
+    )

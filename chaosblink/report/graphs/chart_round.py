@@ -1,0 +1,301 @@
+"""Charts of one round over time, drawn from a reduced history that keeps every operation that did not succeed."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import groupby
+from statistics import fmean, median
+from typing import Any, TypeVar
+
+from chaosblink.history import Event, Operation
+from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
+from chaosblink.judgement.checkers.facts import names as listed
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.slowness import Slowness, untimed
+from chaosblink.recording.releases import SLOW_STRETCHES, applies
+from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
+from chaosblink.report.verdict_view import class_of
+
+ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
+BIN_MS = 100.0
+
+Row = dict[str, Any]
+T = TypeVar("T")
+
+
+def seconds(at: int, t0: int) -> float:
+    """Return the seconds after t0, negative before it."""
+    return (at - t0) / 1e9
+
+
+def binned(values: Iterable[tuple[int, T]], t0: int, bin_ms: float) -> list[tuple[float, list[T]]]:
+    """Sort (moment, value) into bins: the middle of each in seconds after t0, and its values; none for an empty bin."""
+    bins: dict[int, list[T]] = defaultdict(list)
+    for at, value in values:
+        bins[math.floor((at - t0) / 1e6 / bin_ms)].append(value)
+    return [(round((index + 0.5) * bin_ms / 1000, 4), found) for index, found in sorted(bins.items())]
+
+
+def spans(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[Row]:
+    """Join equal bins to {start, end, state}, seconds after t0; a bin with no operation is a gap."""
+    rows: list[Row] = []
+    for at, succeeded in binned(((one.start, one.outcome == "ok") for one in operations), t0, bin_ms):
+        state = ALL if all(succeeded) else SOME if any(succeeded) else NONE
+        start, end = (round(at + side * bin_ms / 2000, 3) for side in (-1, 1))
+        if rows and (rows[-1]["state"], rows[-1]["end"]) == (state, start):
+            rows[-1]["end"] = end
+        else:
+            rows.append({"start": start, "end": end, "state": state})
+    return rows
+
+
+def latencies(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[Row]:
+    """Return the median and the slowest success of each bin: {at, median, slowest}, milliseconds over seconds.
+
+    Bins without a success become one row of None, which breaks the line, so that only measured values are drawn.
+    """
+    rows: list[Row] = []
+    took = ((one.start, _latency(one)) for one in operations if one.outcome == "ok")
+    for at, values in binned(took, t0, bin_ms):
+        if rows and at - rows[-1]["at"] > 1.5 * bin_ms / 1000:
+            rows.append({"at": at - bin_ms / 1000, "median": None, "slowest": None})
+        rows.append({"at": at, "median": round(median(values), 2), "slowest": round(max(values), 2)})
+    return rows
+
+
+def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]:
+    """Return all operations that failed or are unknown, those that share a dot of the chart as one.
+
+    `step_s` is the width of a dot in seconds, its height a twentieth of a decade. Rows: {at, ms, outcome, count}.
+    """
+    missed = [one for one in operations if one.outcome != "ok"]
+    dots = ((one.start, (round(math.log10(_latency(one)) * 20), one.outcome)) for one in missed)
+    return [
+        {"at": at, "ms": round(10 ** (level / 20), 3), "outcome": outcome, "count": found.count((level, outcome))}
+        for at, found in binned(dots, t0, step_s * 1000)
+        for level, outcome in sorted(set(found))
+    ]
+
+
+def success_rate(outcomes: Iterable[tuple[int, bool]], t0: int, bin_ms: float) -> list[Row]:
+    """Return the percentage of successes per bin, from (start, succeeded): {at, rate}; a bin with none is left out."""
+    return [{"at": at, "rate": round(100 * fmean(values), 1)} for at, values in binned(outcomes, t0, bin_ms)]
+
+
+def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 500.0) -> list[Row]:
+    """Return what a component uses of one core, its instances' means per bin summed: {at, name, percent}."""
+    samples: dict[str, list[tuple[int, float]]] = defaultdict(list)
+    for event in events:
+        if event.kind == "cpu" and isinstance(event.data.get("percent"), int | float):
+            samples[str(event.data.get("instance", ""))].append((event.at, event.data["percent"]))
+    sums: dict[tuple[float, str], float] = defaultdict(float)
+    for instance, used in samples.items():
+        for at, percents in binned(used, t0, bin_ms):
+            sums[at, component_of(instance)] += fmean(percents)
+    return [{"at": at, "name": name, "percent": round(percent, 1)} for (at, name), percent in sorted(sums.items())]
+
+
+def component_of(instance: str) -> str:
+    """Return `ledger` for `ledger-1`; with sets also for `ledger-master-0`, where names include the first role."""
+    first = instance.partition("-")[0]
+    return first if class_of(first).has_sets else instance.rsplit("-", 1)[0]
+
+
+def _latency(operation: Operation) -> float:
+    """Return the milliseconds from start to end, at least 0.1 so that a logarithmic axis can show it."""
+    return max((operation.end - operation.start) / 1e6, 0.1)
+
+
+_STATES = {ALL: (5, "ok"), SOME: (9, "unknown"), NONE: (13, "fail")}
+"""Thickness and colour of a lane where every, some or no operation succeeded."""
+_LOGINS = {"prober": Look("ok"), "Locust requests": Look("line2", "4 3")}
+_MISSES = {"fail": Look("fail", shape="cross"), "unknown": Look("unknown", shape="diamond")}
+_MACHINE = {"slowness": Look("ink"), "slow from here": Look("unknown", "4 3")}
+_DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
+_LANE, PLOT = 34, 130
+"""Pixels of height for a lane, and for a chart with a second axis."""
+_GUTTER = 44
+"""Pixels left of every time axis, so that the charts of a round are aligned."""
+
+
+@dataclass(frozen=True, slots=True)
+class Window:
+    """The time axis of a round: its two ends and the end of the fault, in seconds after t0."""
+
+    t0: int
+    start: float
+    end: float
+    fault_end: float
+
+    def frame(self, canvas: Canvas, height: float) -> tuple[Scale, float, float]:
+        """Draw the time axis, the shaded fault window and the line at t0; return the scale, top and bottom."""
+        x = Scale(self.start, self.end, _GUTTER, canvas.right)
+        top, bottom = canvas.take(height)
+        canvas.bar(x(0), max(x(self.fault_end), x(0)), top, height, "shade")
+        canvas.line([(x(0), top), (x(0), bottom)], Look("ink"))
+        canvas.x_axis(x, "seconds after the fault")
+        return x, top, bottom
+
+
+def window(recorded: Round, redundant_ms: float | None) -> Window | None:
+    """Return the time window of a round, the whole recording; None without t0 or operations.
+
+    The fault window lasts from t0 to full redundancy or, if that is unknown, to the proven end of the fault.
+    """
+    t0 = recorded.t0
+    if t0 is None or not recorded.operations:
+        return None
+    start = min(operation.start for operation in recorded.operations)
+    end = max(operation.end for operation in recorded.operations)
+    gone = recorded.faults("healed") or recorded.faults("reverted")
+    first, last, healed = (seconds(at, t0) for at in (start, end, gone[-1].at if gone else end))
+    fault_end = healed if redundant_ms is None else redundant_ms / 1000
+    return Window(t0, first, last, min(max(fault_end, 0.05), last))
+
+
+def lanes(recorded: Round, view: Window, paths: list[str]) -> Figure:
+    """Draw a lane per path: where every, some or no operation of each moment succeeded."""
+    stretches = {}
+    for path in paths:
+        operations = recorded.on(path)
+        missed = sum(operation.outcome != "ok" for operation in operations)
+        label = f"{path}: {missed:,} of {len(operations):,} did not succeed"
+        stretches[label] = spans(operations, view.t0, _bin_ms(recorded, path))
+
+    def draw(canvas: Canvas) -> None:
+        canvas.legend({state: Look(colour, shape="square") for state, (_, colour) in _STATES.items()})
+        x, top, _ = view.frame(canvas, _LANE * len(stretches))
+        for lane, (label, rows) in enumerate(stretches.items()):
+            y = top + _LANE * lane
+            canvas.text(x.start + 4, y + 13, label)
+            for row in rows:
+                thickness, colour = _STATES[row["state"]]
+                canvas.bar(x(row["start"]), x(row["end"]), y + 25 - thickness / 2, thickness, colour)
+
+    return chart("Every operation of every path", "; ".join(stretches), draw)
+
+
+def latency(recorded: Round, view: Window, path: str) -> Figure:
+    """Draw the latency of one path: median and slowest success of each bin, and all that did not succeed."""
+    operations = recorded.on(path)
+    rows = latencies(operations, view.t0, _bin_ms(recorded, path))
+    unbroken = [list(stretch) for gap, stretch in groupby(rows, key=lambda row: row["median"] is None) if not gap]
+    powers = [math.log10(_latency(one)) for one in operations] or [0]
+    lowest = math.floor(min(powers))
+    highest = max(math.ceil(max(powers)), lowest + 1)
+
+    def draw(canvas: Canvas) -> None:
+        canvas.legend(_MISSES)
+        x, top, bottom = view.frame(canvas, PLOT)
+        y = Scale(10**lowest, 10**highest, bottom, top, logarithmic=True)
+        canvas.y_axis(y, x.start)
+        canvas.marks([(x(row["at"]), y(row["slowest"])) for each in unbroken for row in each], Look("ok", shape="dot"))
+        for stretch in unbroken:
+            canvas.line([(x(row["at"]), y(row["median"])) for row in stretch], Look("ok"), 1.2)
+        missed = misses(operations, view.t0, 2 * (view.end - view.start or 1) / (x.end - x.start))
+        for outcome, look in _MISSES.items():
+            canvas.marks([(x(row["at"]), y(row["ms"])) for row in missed if row["outcome"] == outcome], look)
+
+    failed, unknown = (sum(operation.outcome == word for operation in operations) for word in ("fail", "unknown"))
+    summary = f"{len(operations):,} operations, {failed:,} failed, {unknown:,} of unknown outcome"
+    note = "Milliseconds, logarithmic. Line: median success; dots: slowest success of each moment."
+    return chart(f"Latency of {path}", summary, draw, note)
+
+
+def logins(recorded: Round, view: Window) -> Figure | None:
+    """Draw the share of logins that succeed in each second, the prober's and Locust's; None without logins."""
+    probed = [(one.start, one.outcome == "ok") for one in recorded.on("login")]
+    load = [(one["start"], _is_good(one)) for one in recorded.load or [] if isinstance(one.get("start"), int)]
+    rows = [
+        row | {"name": name}
+        for name, outcomes in zip(_LOGINS, (probed, load), strict=True)
+        for row in success_rate(outcomes, view.t0, 1000.0)
+    ]
+    if not rows:
+        return None
+    summary = "; ".join(
+        f"{who}: {sum(ok for _, ok in outcomes):,} of {len(outcomes):,} succeeded"
+        for who, outcomes in (("Prober", probed), ("Locust requests", load))
+        if outcomes or recorded.with_logins
+    )
+    note = f"Percent of each second that succeeded within the limit. {summary}."
+    return chart("Logins that succeed", summary, lambda canvas: lines(canvas, view, rows, "rate", _LOGINS), note)
+
+
+def _is_good(request: Row) -> bool:
+    took = request["end"] - request["start"] if isinstance(request.get("end"), int) else 0
+    return request.get("ok") is True and took <= REQUEST_LIMIT_MS * 1e6
+
+
+def cpu(recorded: Round, view: Window) -> Figure | None:
+    """Draw the CPU that each component uses; None when no sample was taken."""
+    rows = cpu_by_component(recorded.events, view.t0)
+    if not rows:
+        return None
+    names = sorted({row["name"] for row in rows})
+    peaks = {name: max(row["percent"] for row in rows if row["name"] == name) for name in names}
+    said = ", ".join(f"{name} {peak:.0f} %" for name, peak in sorted(peaks.items(), key=lambda item: -item[1]))
+    return chart(
+        "CPU of each component",
+        f"Highest use of one core: {said}",
+        lambda canvas: lines(canvas, view, rows, "percent", looks_of(names)),
+        "Percent of one core, all instances of a component together.",
+    )
+
+
+def machine(recorded: Round, view: Window) -> Figure | None:
+    """Draw how slow the machine was, with a bar over each slow stretch; None when its speed was not sampled."""
+    slowness = Slowness(recorded.events)
+    curve = [(seconds(at, view.t0), value) for at, value in slowness.curve() if value]
+    rows: list[Row] = [{"at": at, "name": "slowness", "value": value} for at, value in curve]
+    if not rows:
+        return None
+    worst = max(row["value"] for row in rows)
+    rows += [{"at": at, "name": "slow from here", "value": slowness.limit} for at in (view.start, view.end)]
+    left_out = [(seconds(start, view.t0), seconds(end, view.t0)) for start, end in untimed(recorded)]
+    left_out = [(max(start, view.start), min(end, view.end)) for start, end in left_out]
+    left_out = [(start, end) for start, end in left_out if start < end]
+
+    def draw(canvas: Canvas) -> None:
+        x, top, _ = lines(canvas, view, rows, "value", _MACHINE)
+        for start, end in left_out:
+            canvas.bar(x(start), max(x(end), x(start) + 1), top, 6, "unknown")
+
+    when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in left_out])
+    said = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
+    if not applies(SLOW_STRETCHES, recorded.settings):
+        said = "The release that recorded this round judged it by the speed before the fault."
+    elif control := recorded.settings.get("control"):
+        said += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
+    note = f"How many times as long as on the reference machine work took. {said}"
+    return chart("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)
+
+
+def lines(
+    canvas: Canvas, view: Window, rows: list[Row], field: str, looks: dict[str, Look]
+) -> tuple[Scale, float, float]:
+    """Draw one line for each name over the time of the round, and return what `Window.frame` does."""
+    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and is_number(row[field])]
+    low, high = (extreme([0, *(row[field] for row in shown)]) for extreme in (min, max))
+    step = round_step(high - low, 4)
+    canvas.legend(looks)
+    x, top, bottom = view.frame(canvas, PLOT)
+    y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
+    canvas.y_axis(y, x.start)
+    for name, look in looks.items():
+        canvas.line(sorted((x(row["at"]), y(row[field])) for row in shown if row["name"] == name), look, 1.5)
+    return x, top, bottom
+
+
+def looks_of(names: list[str]) -> dict[str, Look]:
+    """Give each name a colour and dashes, so that lines differ without colours too."""
+    return {name: Look(f"line{at % 7 + 1}", _DASHES[(at + at // 7) % 7]) for at, name in enumerate(names)}
+
+
+def _bin_ms(recorded: Round, path: str) -> float:
+    """Return 100 ms, or two intervals of a slower path, so that jitter leaves no bin empty."""
+    settings = recorded.settings.get("paths", {}).get(path, {})
+    return max(BIN_MS, 2 * float(settings.get("interval_ms") or 0))

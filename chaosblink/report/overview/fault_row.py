@@ -1,0 +1,192 @@
+"""Builds one fault's row of the summary: what users noticed, what was broken, and what explains it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from chaosblink.components.waits import LEADER
+from chaosblink.instances import ENDPOINT
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.facts import seconds
+from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.impact import Impact
+from chaosblink.judgement.impact.downtime import Downtime
+from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Judged, word_of
+from chaosblink.judgement.own_tests import TESTS
+from chaosblink.recording.recorded_run import Run
+from chaosblink.report import served, staged
+from chaosblink.report.cells.answer import Answer
+from chaosblink.report.cells.applications import Application, application_row
+from chaosblink.report.cells.data import data_cell
+from chaosblink.report.cells.logins import logins_cell
+from chaosblink.report.cells.writes import writes_cell
+from chaosblink.report.diagnosis import clues
+from chaosblink.report.diagnosis.broken import Broken, _broken, _with_one_cause
+from chaosblink.report.diagnosis.causes import Diagnosis, diagnose
+from chaosblink.report.diagnosis.explanation import Spent, explained
+from chaosblink.report.diagnosis.likely_settings import _named, advice_for, evidence_of
+from chaosblink.report.figures import ExperimentFigures, RoundFigures
+from chaosblink.report.overview import stated_load
+from chaosblink.report.verdict_view import Row, class_of
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """One row of the first page: what happened, and what users noticed of it."""
+
+    experiment: str
+    title: str
+    verdict: str
+    kept: int
+    promises: int
+    """As in the headline, tests are not among them."""
+    rounds: int
+    writes: Answer
+    logins: Answer
+    data: Answer
+    broken: list[Broken]
+    stages: list[str] = field(default_factory=list)
+    """At which stages of the failover the rounds hit."""
+    caveat: str = ""
+    """Says so if nothing failed over, because the leader only restarted."""
+    two_leaders: str = ""
+    """The longest time with two leaders at once, as a sentence."""
+    claimed: str = ""
+    """The same for an old leader that only said that it leads."""
+    service: served.Service = field(default_factory=dict)
+    """Logins before, during and after the fault."""
+    explanation: str = ""
+    """Where the seconds of the worst round went; the names of settings are in backticks."""
+    spent: list[Spent] = field(default_factory=list)
+    """The stages of that sentence."""
+    evidence: str = ""
+    """What the worst round recorded about the cause, if a promise was not kept."""
+    likely_settings: list[str] = field(default_factory=list)
+    """A sentence for each setting that this evidence points to."""
+    applications: list[Application] = field(default_factory=list)
+    clues: list[str] = field(default_factory=list)
+    """What the servers answered and logged while an outage was unexplained, or a server was missing."""
+    load: str = ""
+    """How often our probers wrote to the store, as a sentence."""
+    diagnoses: list[Diagnosis] = field(default_factory=list)
+    """What happened, why, and what to do, for the broken promises about data, service and redundancy."""
+
+
+def _fault(
+    run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged], impact: Impact[RoundFigures]
+) -> Fault:
+    mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
+    words = [word_of(verdict) for verdict in mine if verdict.get("component") != TESTS]
+    hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
+    downtime = impact.to_explain
+    explanation, spent = explained(downtime)
+    about_data = [promise.id for _, promise in promised if checker(promise.checker).is_about_loss]
+    quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
+    settings, ran = run.facts.get("settings"), {row["experiment"] for row in verdicts if word_of(row) != NOT_RUN}
+    reach = [*about_lag(settings, hit, ran), *about_blip(hit), *about_disk(hit)]
+    return Fault(
+        experiment=experiment.name,
+        title=experiment.title,
+        verdict=min(map(word_of, mine), key=ORDER.index, default=UNKNOWN),
+        kept=words.count(PASS),
+        promises=len(words) - words.count(NOT_RUN),
+        rounds=len(hit),
+        writes=writes_cell(impact.writes),
+        logins=logins_cell(impact.logins),
+        data=data_cell(impact.data),
+        broken=_with_one_cause(_broken(mine, about_data), promised),
+        stages=staged.sentences([one.hits for one in hit]),
+        caveat=next((one.maintenance.summary for one in hit if one.maintenance), "") or _restarts(hit, downtime),
+        two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
+        claimed=_overlaps(hit, "The old leader still claimed to lead", only_claimed=True),
+        service=served.over_rounds([one.served for one in hit]),
+        explanation=explanation,
+        spent=spent,
+        evidence=evidence_of(promised, hit),
+        likely_settings=[*map(str, advice_for(settings, promised, hit)), *reach],
+        applications=[application_row(each, experiment.rounds) for each in impact.applications],
+        clues=quoted + _about_missing_server(promised, hit),
+        load=stated_load.of_store([one.recorded for one in hit]),
+        diagnoses=diagnose(settings, promised, hit),
+    )
+
+
+def _lost_data(fault: Fault) -> bool:
+    return any(each.lost_data for each in fault.broken)
+
+
+def _about_missing_server(promised: list[Judged], rounds: Sequence[RoundFigures]) -> list[str]:
+    """Quote the logs of the first round whose servers were not all back in time."""
+    late = [row for row, promise in promised if promise.checker == "redundancy" and word_of(row) in (FAIL, UNKNOWN)]
+    return clues.of_missing_server(_named(late[0], rounds)[0].recorded) if late and rounds else []
+
+
+def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
+    """Say in how many rounds two servers led at once, and describe the longest such time."""
+    found = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
+    longest = max((each for mine in found for each in mine), key=lambda each: each.ms, default=None)
+    if longest is None:
+        return ""
+    which = ". The longest time:" if sum(map(len, found)) > 1 else ":"
+    return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
+
+
+def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) -> str:
+    """Say in how many rounds the leader only restarted and, if others failed over, how long each kind took."""
+    restarted = sum(one.only_restarted for one in rounds)
+    if not restarted:
+        return ""
+    said = f"Nothing failed over {staged.in_rounds(restarted, len(rounds))}: the leader only restarted."
+    times = [[each.ms for each in downtime.rounds if each.round.only_restarted is kind] for kind in (True, False)]
+    if not all(times):
+        return said
+    return f"{said} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
+
+
+def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
+    """Yield a warning if an asynchronous store lost its leader but no write, unless the run also tried lag."""
+    if not rounds or any(store.lost for one in rounds for store in one.stores):
+        return
+    recorded, course = rounds[0].recorded, rounds[0].course
+    own = settings.get(recorded.led) if isinstance(settings, dict) else None
+    plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
+    if plain and all(each.lost == 0 for each in plain):
+        warning = 'For plain writes, "none lost" holds only without lag'
+    elif isinstance(own, dict) and own.get("replication") == "asynchronous" and not rounds[0].only_confirmed:
+        warning = 'Replication is asynchronous, so "none lost" holds only without lag'
+    else:
+        return
+    name = f"{recorded.led}-{class_of(recorded.led).leading}-lag-kill"
+    if ENDPOINT in recorded.proof:
+        yield f"{warning}, which cannot be tried through an endpoint."
+    elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
+        yield f"{warning}. To see what a crash can lose, run {name}."
+
+
+def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield how long the leader stalled, and what that says about the timeouts of its failover."""
+    stalls = [(one, ended) for one in rounds if _is_blip(one) and (ended := one.recorded.reverted)]
+    if not stalls:
+        return
+    longest = seconds(max(milliseconds(ended - one.recorded.hit_at) for one, ended in stalls))
+    names = dict.fromkeys(name for wait in rounds[0].course.waits if wait.stage == LEADER for name in wait.settings)
+    timeout = f"timeout ({', '.join(names)})" if names else "timeout"
+    if any(one.course.leader and not one.course.restarted for one in rounds):
+        lesson = f" and was replaced. A longer {timeout} avoids that, but prolongs a real outage."
+    else:
+        lesson = f". A {timeout} below that would turn such a stall into a failover."
+    yield f"The leader stood still for up to {longest}{lesson}"
+
+
+def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield what an undo did to a server, and how a real full disk differs from ours."""
+    said = [note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())]
+    hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
+    differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)
+    yield from dict.fromkeys([*(f"{note}." for note in said), *differences])
+
+
+def _is_blip(one: RoundFigures) -> bool:
+    return one.recorded.experiment.endswith("-blip") and one.course.traits.freezes and one.course.leader_was_hit

@@ -1,0 +1,76 @@
+"""Says which load each fault, each of the user's paths and the store under fault got."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.graphs.canvas import is_number
+from chaosblink.report.offered import stated
+
+
+def of_run(rounds: Sequence[tuple[Round, Counter[str]]], achieved: Sequence[Mapping[str, float]] = ()) -> str:
+    """Return the load of these rounds and their people, where it holds, and what each round really `sent`."""
+    by_load: dict[str, list[tuple[Round, Counter[str]]]] = {}
+    for recorded, counts in rounds:
+        by_load.setdefault(str(recorded.settings.get("load") or ""), []).append((recorded, counts))
+    said = []
+    for load, alike in by_load.items():
+        mine = [recorded for recorded, _ in alike]
+        where = f" in {names(list(dict.fromkeys(each.experiment for each in mine)))}" if len(by_load) > 1 else ""
+        said += [stated([load and load + where], [counts for _, counts in alike]), _of_paths(mine) if load else ""]
+    return " ".join(filter(None, [*said, _really_sent(achieved)]))
+
+
+def _really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
+    sources = dict.fromkeys(source for each in rounds for source in each)
+    parts = [f"{_between([each[source] for each in rounds if source in each])} {source}" for source in sources]
+    return f"Requests really sent each second: {', '.join(parts)}." if parts else ""
+
+
+def _of_paths(rounds: Sequence[Round]) -> str:
+    """Say how much each of the user's paths got, unless one of them got the whole load."""
+    own = dict.fromkeys(path for each in rounds for path in _intervals(each) if path.startswith(OWN_PATH))
+    if not own or (len(own) == 1 and not any(each.with_logins for each in rounds)):
+        return ""
+    parts = [f"{store_of(path).removeprefix(OWN_PATH)} got {rate(path, rounds)} requests" for path in own]
+    return f"Each second, {', '.join(parts)}."
+
+
+def of_store(rounds: Sequence[Round]) -> str:
+    """Say how often our probers wrote to the store under fault, because the run's load does not set that."""
+    rates = [
+        sum(1000 / ms for path, ms in _intervals(each).items() if store_of(path) == each.store and "/read" not in path)
+        for each in rounds
+    ]
+    return f"Our probers wrote to the store {_between(rates)} times a second." if any(rates) else ""
+
+
+def rate(path: str, rounds: Sequence[Round]) -> str:
+    """Return the requests a second that a path was offered; empty if they are not known."""
+    return _between([1000 / ms for each in rounds if (ms := _intervals(each).get(path))])
+
+
+def _between(rates: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(f"{round(end(rates), 1):g}" for end in (min, max) if rates))
+
+
+def _intervals(recorded: Round) -> dict[str, float]:
+    """Return the ms between each path's operations. A locustfile sets its own pace."""
+    paths = recorded.settings.get("paths")
+    found = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
+    return {path: ms for path, ms in found.items() if is_number(ms) and ms and path != OWN_LOAD}
+
+
+def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
+    """Return the stated requests or probes a second in the lightest of these `rates` of run.json."""
+    return min((each.get("offered") or _probes(each.get("paths") or {}) for each in every), default=None)
+
+
+def _probes(paths: Mapping[str, Any]) -> float:
+    loaded = (path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(OWN_PATH))
+    return round(sum(1000 / float(ms) for ms in loaded if ms), 1)

@@ -1,0 +1,194 @@
+"""A run in a minute: the verdict, and for each fault how long users waited, which logins failed and what was lost.
+
+The first page, the end of a run in the terminal, summary.md and summary.json all show this one structure.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+import msgspec
+
+from chaosblink.judgement.deciding.outcome import Outcome, decide
+from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, word_of
+from chaosblink.recording import releases
+from chaosblink.recording.recorded_run import Run
+from chaosblink.report import conditions
+from chaosblink.report.diagnosis.broken import Broken, _broken, _is_skipped_test, reasons
+from chaosblink.report.figures import ExperimentFigures
+from chaosblink.report.judged_run import JudgedRun, judged_run
+from chaosblink.report.overview import scope, stated_load
+from chaosblink.report.overview.fault_row import Fault, _lost_data
+from chaosblink.report.overview.scope import Scope
+from chaosblink.report.overview.single_points import SinglePoints, single_points
+from chaosblink.report.verdict_view import Row, _does_not_apply, counted, sentence, title
+from chaosblink.system import text_files, version
+from chaosblink.system.subject import shortened
+
+FILE = "summary.json"
+_LISTED = 20
+"""The most names that are listed for one reason why they were not run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """The whole run; `rounds` are those in which the fault hit, `disturbed` those of them with late clients."""
+
+    verdict: str
+    sentence: str
+    kept: int
+    promises: int
+    rounds: int
+    disturbed: int
+    duration: str
+    target: str
+    commit: str
+    when: str
+    faults: list[Fault]
+    broken: list[Broken]
+    """Those without a fault: of the conformance suites, or the run's own files."""
+    not_run: dict[str, list[str]]
+    """What was not run, by reason. Conformance tests that do not apply to this platform are only counted."""
+    timed_again: list[str] = field(default_factory=list)
+    """Attempts whose place a repeat has taken, and false starts, each with its reason."""
+    comparison: str = ""
+    """One sentence on what changed since the baseline; empty without one."""
+    stand_ins: list[str] = field(default_factory=list)
+    """What the run replaced by something else."""
+    rates: str = ""
+    """The load that the clients caused, and why."""
+    logins_through: str = ""
+    """Which pages or API the measured logins used."""
+    left_behind: list[str] = field(default_factory=list)
+    """What the run could not remove from the user's systems."""
+    about_stand_ins: dict[str, str] = field(default_factory=dict)
+    """For some stand-ins, the sentence that the summary shows instead of the name."""
+    advice: str = ""
+    """What to do next if the run is INCONCLUSIVE."""
+    single_points: SinglePoints = field(default_factory=SinglePoints)
+    load: str = ""
+    """The offered load, and how many arriving people could not log in."""
+    exit_code: int | None = None
+    """None in the summary of an earlier release."""
+    notes: list[str] = field(default_factory=list)
+    """What an option or the list of known failures lets pass."""
+    skipped_tests: dict[str, list[str]] = field(default_factory=dict)
+    """The names of the tests that were skipped or did not count, by reason."""
+    subject: str = ""
+    """The commit or version that was tested; `commit` is that of BlinkChaos."""
+    scope: Scope = field(default_factory=Scope)
+    tested: str = ""
+    """What the verdict is about, if a reader could take it for something else."""
+
+
+def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
+    """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
+    return _summary(judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
+
+
+def _summary(judged: JudgedRun, outcome: Outcome) -> Summary:
+    run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
+    left_out, words = run.plan.get("not_run") or {}, [*map(word_of, verdicts)]
+    titles = {each.name: each.title for each in experiments}
+    every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
+    return Summary(
+        verdict=outcome.word,
+        sentence=outcome.sentence,
+        kept=words.count(PASS),
+        promises=len(verdicts) - words.count(NOT_RUN),
+        rounds=len(every),
+        disturbed=sum(bool(one.disturbed) for one in every),
+        duration=conditions.duration(run),
+        target=conditions.text(run.facts.get("target")),
+        commit=conditions._commit(run),
+        subject=str(run.facts.get("subject") or ""),
+        when=conditions.moment(run.facts.get("wall")),
+        faults=sorted(judged.faults.values(), key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
+        broken=_broken(verdict for verdict in outcome.rows if verdict.get("experiment") not in titles),
+        not_run=_not_run([row for row in verdicts if not _does_not_apply(row)], left_out),
+        timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
+        stand_ins=[real for real, _ in conditions.stand_ins(run)],
+        tested=conditions._tested(run.facts),
+        rates=conditions.rates(run),
+        load=stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
+        logins_through=conditions.logins_through(run),
+        left_behind=conditions.left_behind(run),
+        about_stand_ins=conditions.words(run).get("stand_ins") or {},
+        advice=conditions.advice(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
+        exit_code=outcome.code,
+        notes=outcome.notes,
+        skipped_tests=_skipped_tests(verdicts),
+        scope=scope.of(
+            run, [one.recorded for one in every], [row["promise"] for row in verdicts if word_of(row) == FAIL]
+        ),
+        single_points=single_points(judged.promised, experiments),
+    )
+
+
+def headline(summary: Summary) -> list[str]:
+    """Return the facts beside the verdict, in the order in which they matter."""
+    rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
+    tested = [f"tested {shortened(summary.subject)}"] if summary.subject else []
+    ours = "from a package" if summary.commit == version.UNKNOWN else f"commit {summary.commit}"
+    return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
+
+
+def write(summary: Summary, run: Path) -> None:
+    """Write summary.json into the run folder."""
+    text_files.write_text(run / FILE, json.dumps(asdict(summary), indent=1, ensure_ascii=False) + "\n")
+
+
+def all_reasons(summary: Summary) -> list[tuple[Broken, int]]:
+    """Return the reasons of the whole run."""
+    return reasons([*summary.broken, *(broken for fault in summary.faults for broken in fault.broken)])
+
+
+def read(run: Path) -> Summary:
+    """Read the summary that was written into the run folder."""
+    return msgspec.convert(releases.with_flags(text_files.read_json(run / FILE)), Summary)
+
+
+def _skipped_tests(verdicts: list[Row]) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for verdict in filter(_is_skipped_test, verdicts):
+        why = NOT_TIMED if word_of(verdict) == NOT_TIMED else str(verdict.get("why") or "no reason was given")
+        found.setdefault(why, []).append(str(verdict.get("promise")))
+    return found
+
+
+def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[str]]:
+    """List what was not run, by reason: experiments that were left out once, otherwise each promise not tested."""
+    found: dict[str, list[str]] = {}
+    for verdict in verdicts:
+        if word_of(verdict) == NOT_RUN and not _is_skipped_test(verdict):
+            name = str(verdict.get("experiment") or "")
+            what = title(name) if name in left_out else sentence(verdict)
+            names = found.setdefault(str(verdict.get("why") or "no reason was given"), [])
+            if what not in names:
+                names.append(what)
+    return {
+        why: [*each[:_LISTED], f"and {len(each) - _LISTED} more"] if each[_LISTED:] else each
+        for why, each in found.items()
+    }
+
+
+def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
+    """List each attempt that did not count for a promise, with the fullest of its reasons."""
+    found: dict[tuple[str, str], str] = {}
+    for verdict in verdicts:
+        for number, why in (verdict.get("not_counted") or {}).items():
+            attempt = (str(verdict.get("experiment")), number)
+            found[attempt] = max(found.get(attempt, ""), str(why), key=len)
+    return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
+
+
+def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:
+    return [
+        f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first: {one.false_starts[-1]}"
+        for experiment in experiments
+        for one in experiment.rounds
+        if one.false_starts
+    ]

@@ -1,0 +1,52 @@
+"""Makes one report of the runs and the tests of a pytest session; the plugin asks for it with `combine --session`."""
+
+from __future__ import annotations
+
+import io
+from contextlib import redirect_stdout
+from pathlib import Path
+from typing import Any
+
+from chaosblink.judgement import own_tests
+from chaosblink.judgement.checkers.finding import Judgement
+from chaosblink.judgement.deciding import outcome
+from chaosblink.judgement.impact import rulings
+from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.publish import joining
+from chaosblink.publish.outputs import print_table, publish
+from chaosblink.recording.recorded_run import is_strict
+from chaosblink.report.verdict_view import sentence
+
+_LONGEST = 600
+"""Characters of a test's message in the report."""
+
+
+def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
+    """Write the report. Return its exit code, its text, and the failures that pytest does not know of."""
+    joining.join(runs, folder)
+    record(folder, tests)
+    page = publish(folder)
+    with redirect_stdout(io.StringIO()) as text:
+        print_table(folder)
+        print(f"report: {page}")
+    ended = outcome.decide(folder)
+    failures = {
+        rulings.key(row).lstrip("/"): f"{sentence(row)}: {row['verdict']}: {row['why']}\nreport: {page}"
+        for row in ended.rows
+        if rulings.key(row) in ended.failing
+        if row.get("component") != own_tests.TESTS or not any(test["failed"] for test in tests)
+    }
+    return {"exit_code": ended.code, "text": text.getvalue().strip(), "failures": failures}
+
+
+def record(folder: Path, tests: list[dict[str, Any]]) -> None:
+    """Store the tests' results without secrets. A time that could not be judged is not the platform's failure."""
+    strict = is_strict(folder)
+    for test in tests:
+        name, bracket, parameters = test["name"].partition("[")
+        message = " ".join(without_secrets(test["message"]).split())[:_LONGEST]
+        untimed = message.startswith(NOT_TIMED) and (test["result"] == NOT_RUN or strict)
+        name += bracket + without_secrets(parameters)
+        word: Judgement = "not timed" if untimed else test["result"]
+        own_tests.record(folder, name, word, message, test.get("experiment", ""), test.get("seconds"))

@@ -1,0 +1,97 @@
+"""Reads the conformance rules and the stores' sizes before a round's fault, and again once service is back."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from chaosblink import components
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.conformance.live import apply_rules
+from chaosblink.history import read_events
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.readiness import Readiness, Reading
+from chaosblink.judgement.checkers.rounds import READINESS, TIMELINE
+from chaosblink.judgement.size import Size
+from chaosblink.platforms import Target
+from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.recording.rule_results import FAIL, UNKNOWN, RuleResult
+from chaosblink.system import text_files
+from chaosblink.waiting import Timeout, until
+
+_SETTLES_WITHIN_S = 60.0
+"""Seconds in which a rule may recover after service is back. A manager needs several of its cycles to tidy up."""
+_FRESH_S = 6.0
+"""Seconds for which a round's last reading also serves the next round, whose writers may take half of them to start."""
+
+
+def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:
+    """Return the first reading, and warn of the rules that fail before the run's first fault."""
+    found = _read(target, stores, [], _just_read(folder.parent))
+    if any(each.status == UNKNOWN for each in found.rules):
+        found = _read(target, stores, [])
+    if not any(folder.parents[1].glob(f"*/round-*/{READINESS}")):
+        for failed in (each for each in found.rules if each.status == FAIL):
+            progress(f"warning: {failed.line()}")
+    return found
+
+
+def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
+    """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
+    unsettled = _unsettled(target, folder)
+    deletes_data = bool(read_object(folder.parents[1] / RUN, {}).get("options", {}).get("deletes_data"))
+    found = Readiness()
+
+    def settled() -> bool:
+        nonlocal found
+        found = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
+        return not (found.broken() or found.in_doubt())
+
+    if not settled():
+        awaited = names([each.rule for each in (*found.broken(), *found.in_doubt())])
+        progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
+        with suppress(Timeout):
+            until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
+    text_files.write_text(folder / READINESS, msgspec.json.format(msgspec.json.encode(found), indent=1).decode())
+
+
+def _just_read(experiment: Path) -> list[RuleResult] | None:
+    """Return the rules as the last round has just read them. Another burst of logins would slow a small platform."""
+    for file in experiment.glob(f"round-*/{READINESS}"):
+        if 0 <= time.time() - file.stat().st_mtime < _FRESH_S:
+            last = msgspec.json.decode(file.read_bytes(), type=Readiness)
+            return last.after.rules if last.after.rules == last.before.rules else None
+    return None
+
+
+def _read(
+    target: Target, stores: Collection[str], before: list[RuleResult], known: list[RuleResult] | None = None
+) -> Reading:
+    with ThreadPoolExecutor() as pool:
+        sizes = {store: pool.submit(_size, target, store) for store in stores}
+        rules = known or apply_rules(target, before=before)
+        return Reading(rules, {store: each.result() for store, each in sizes.items()})
+
+
+def _size(target: Target, store: str) -> Size | None:
+    """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
+    kind, _, number = store.partition("-")
+    servers = components.of(target, kind)
+    for instance in servers._by_set(servers.instances()).get(int(number or 1), []):
+        with suppress(Exception):  # client libraries raise their own types; the report names the missing size
+            if size := servers._size_if_leading(instance):
+                return size
+    return None
+
+
+def _unsettled(target: Target, folder: Path) -> list[str]:
+    """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
+    events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
+    last = {data["component"]: data["redundant"] for data in events}
+    stores = {components.store_for(name) for name, redundant in last.items() if not redundant}
+    return [name for name in target.components() if {components.store_for(name), SERVERS} & stores]

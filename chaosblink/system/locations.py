@@ -1,0 +1,17 @@
+"""Where the engine's data is: in the checkout, or in the installed package."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+_INSTALLED = Path(__file__).resolve().parents[1] / "data"
+"""Where a wheel has the data, see `hatch_build.py`."""
+IN_CHECKOUT = not _INSTALLED.exists()
+
+ROOT = Path(__file__).resolve().parents[2] if IN_CHECKOUT else _INSTALLED
+"""The folder that holds `platform/`, `experiments/` and `loadtests/`."""
+PLATFORM = ROOT / "platform"
+EXPERIMENTS = ROOT / "experiments"
+LOADTESTS = ROOT / "loadtests"
+RUNS = (ROOT if IN_CHECKOUT else Path()) / "reports" / "runs"
+"""Where run folders are made: in the checkout, or in the folder from which an installed `chaosblink` is called."""

@@ -1,0 +1,270 @@
+"""Keeps secrets out of all text that leaves the program.
+
+A secret is registered where it enters: `remember` takes an account's value, and `learn` finds secrets by their form in
+what the user wrote. The terminal and the writers of files pass our own text through `without_known`. Text that we did
+not write, such as a command or a log, goes through `redacted`, which also removes whatever looks like a secret.
+"""
+
+from __future__ import annotations
+
+import base64
+import html
+import json
+import os
+import re
+import shlex
+import urllib.parse
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any
+
+from chaosblink.system.environment import CALLERS
+
+NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
+_NAME = (
+    r"(pass(word|wd|phrase)|secret([_-]?id)?|token|credentials?|session[_-]?id|requirepass|masterauth"
+    r"|(api|access|account|private|secret|master|signing|encryption)[_-]?key(_base)?"
+    r"|(unseal|recovery)[_ -]?keys?( \d+)?"
+    r"|(?<![a-z])(pass|pwd?|sig|signature)|sshpass|_auth)(_(b64|base64|hex|hash|superuser|admin|standby|\d+))?"
+)
+"""How the name of a secret ends, as in `PGPASSWORD` and `accessToken`, but not in `password_encryption`."""
+_QUOTED = r"""\\"[^\n]*?(?<!\\)\\"|"(\\.|[^"\\\n])*"|b?'(\\.|''|[^'\\\n])*'|\\?["'][^\n]*"""
+"""A text in quotes, which are escaped if the log is JSON. Without its closing quote, it ends with the line."""
+_VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
+_IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
+PATTERNS = (
+    re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
+    re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]{1,200})(?=@)"),
+    re.compile(r"(?i)(?P<name>\b(password|identified by)\s+)(E?'([^'\n]|'')*'|\$\$.*?\$\$)"),
+    re.compile(r"(?<![\w-])(eyJ[\w-]+\.[\w.-]+|(hv[sbr]\.|gh[pousr]_|glpat-|xox[abp]-)[\w-]{20,}|s\.[^\W_]{24}\b)"),
+    re.compile(r"""(?i)(?P<name>(?P<quote>["'])(authorization|cookie): ?)(\\.|(?!(?P=quote)).)+"""),
+    re.compile(rf"""(?i)(?P<name>(authorization|cookie){_IS})(?!\[left out]["'])({_QUOTED}|[^\n]+)"""),
+    re.compile(r"""(?i)(?<=[=:\s'"])(Bearer|Basic)\s+[^\s'"]+"""),
+    re.compile(rf"(?i)(?P<name>{_NAME}{_IS}){_VALUE}"),
+    re.compile(rf"""(?i)(?P<name>((?<![\w-])--?[\w-]*?{_NAME}|requirepass|masterauth)["',]* +)(?!--){_VALUE}"""),
+    re.compile(
+        r"(?P<name>auth-pass \S+ |sentinel-pass |-cli\b.{0,200}? (-a|(?i:auth)) |curl\b.{0,200}? (-u ?|--user )"
+        r"|--user[ =][^\s:]+:(?!\d+\s)|\bsshpass -p ?|\b(mysql|mariadb)\w* (.{0,200}? )?-p(?=\S)| login .{0,200}?-p "
+        rf"|\b(operator unseal|(vault|bao) login) (-\S+ )*(?![-$]|\w+=\w)){_VALUE}"
+    ),
+)
+"""Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, telling names and options."""
+_USUAL_WORD = re.compile(
+    "postgres(ql)?|patroni|redis|valkey|sentinel|vault|admin|root|default|user|password|secret|token|replicat(or|ion)"
+    "|standby|master|primary"
+)
+"""Passwords that logs also have as ordinary words. Gaps there would give them away, so only `PATTERNS` remove them."""
+_ORDINARY_WORD = re.compile(r"[A-Za-z]?[a-z]{,15}|[A-Z]{,15}|[a-z]{,3}\d{1,2}|\+?\d+[A-Za-z%]{,3}")
+_SOURCE = re.compile(r"(env|file|container|secret):\S+\Z")
+_REFERENCE = re.compile(r"(\w+[ =])?((env|file|container|secret):|\$[{(A-Z]|\{[\w.-]+\}\Z)|/[a-z]*(/|\Z)|-|\[left out")
+"""A value that only says where a secret is: a source, a variable, a placeholder or a path. Or it is the next option."""
+_INNER = re.compile(r"(?:^\w+ |^[^:/]*:|=)([^\s;&]+)")
+"""The secret within `Bearer X`, `user:X` and `session=X`."""
+_NAMES_A_SECRET = re.compile(r"(?i)((pull|existing)[_-]?secret|--no-password)\W+\Z")
+_SECRET_KEY = re.compile(rf"(?i)\.\w*{_NAME}\Z")
+_NAMING_KEY = re.compile(r"\.(keys|account|processes|machines|containers)\.|(\.s|[a-z]S)ecret\Z")
+"""Settings whose value is the name of a Secret, of its key or of a server."""
+COMMANDS = ("start", "stop", "hand_over", "after_start", "failover", "ready")
+"""The keys of a platform file that hold a command."""
+LEFT_OUT = "[left out]"
+SHORTEST = 6
+"""Minimum length in characters; shorter values would match by chance."""
+SHORTEST_WRITING = 16
+"""Minimum length in bytes; shorter secrets would match by chance."""
+
+_known: set[str] = set()
+_gaps: dict[str, str] = {}
+"""Each text that gives a secret away, with its replacement."""
+_names: set[str] = set()
+
+
+def ways_to_write(secret: bytes) -> set[bytes]:
+    """Return the secret itself and its percent-encoded, hexadecimal and base64 forms.
+
+    Base64 has three forms, depending on the bytes before the secret, such as a user name in `Authorization: Basic`.
+    """
+    plain = {secret, urllib.parse.quote(secret, safe="").encode(), secret.hex().encode()}
+    encoded = {_base64_inside(secret, shift) for shift in range(3)}
+    return {text for text in plain | encoded if len(text) >= SHORTEST_WRITING}
+
+
+def _base64_inside(secret: bytes, shift: int) -> bytes:
+    """Return the secret's base64 after `shift` other bytes, without characters that depend on neighbouring bytes."""
+    text = base64.b64encode(b"\0" * shift + secret)
+    return text[(0, 2, 3)[shift] : len(text) - (0, 3, 2)[(len(secret) + shift) % 3]]
+
+
+def remember(secret: str) -> None:
+    """Keep a secret out of this process's output from now on."""
+    if (secret := secret.strip()) and secret not in _known:
+        _known.add(secret)
+        if not _is_weak(secret):
+            _gaps.update(dict.fromkeys(_forms(secret), LEFT_OUT))
+
+
+def learn(text: str) -> None:
+    """Remember the secrets that a text of the user shows by their form. A weak one is removed only in that form."""
+    for found in (found for pattern in PATTERNS for found in pattern.finditer(text)):
+        name = found.groupdict().get("name", "")
+        value = _unquoted(written := found[0].removeprefix(name))
+        if not value or _REFERENCE.match(value) or _NAMES_A_SECRET.search(text, 0, found.start() + len(name)):
+            continue
+        if text.endswith("://", 0, found.start()):
+            _gaps[f"://{value}@"] = f"://{LEFT_OUT}@"
+            value = value.partition(":")[2]  # a user's name is no secret elsewhere
+        elif name:
+            _gaps[found[0]] = name + written.replace(value, LEFT_OUT)
+        for part in {value, *_INNER.findall(value), re.split("[&;]", value)[0]}:
+            if not _is_weak(part.rpartition(" ")[2]):
+                remember(part)
+                remember(urllib.parse.unquote(part))
+
+
+def learn_values(values: Any, key: str = "") -> None:
+    """Learn from every text in the content of a file."""
+    if isinstance(values, dict | list):
+        for name, inner in values.items() if isinstance(values, dict) else enumerate(values):
+            learn_values(inner, f"{key}.{name}")
+    elif isinstance(values, str):
+        learn(values)
+        if _is_secret_key(key, values) and not _is_weak(values):
+            remember(values)
+
+
+def learn_from_caller(arguments: Iterable[str]) -> None:
+    """Learn from a command line, and from the variables that are named like a secret."""
+    words = list(arguments)
+    for text in (*words, shlex.join(words)):
+        learn(text)
+    for name, value in CALLERS.items():
+        if re.search(rf"(?i){_NAME}\Z", name) and not _is_weak(value) and not _REFERENCE.match(value):
+            remember(value)
+
+
+def keep_names(names: Iterable[str]) -> None:
+    """Never cut a secret out of these names. The gap would give it away, and the records would no longer fit."""
+    _names.update(names)
+
+
+def forget() -> None:
+    """Forget every secret and name."""
+    for registry in (_known, _gaps, _names):
+        registry.clear()
+
+
+def without_known(text: str) -> str:
+    """Remove the registered secrets from our own text, which may be JSON, HTML or XML and stays valid."""
+    for form in sorted((each for each in list(_gaps) if each in text), key=len, reverse=True):
+        if not any(form in name for name in list(_names)):
+            text = text.replace(form, _gaps[form])
+    return text
+
+
+def redacted(text: str, known: Iterable[str] = ()) -> str:
+    """Remove the `known` secrets, the registered ones, the environment's and all that looks like a secret."""
+    if not text:
+        return text
+    secrets = [*known, *_known, *_of_environment()]
+    text = text.encode(errors="replace").decode()
+    for form in sorted({form for each in secrets if each.strip() for form in _forms(each)}, key=len, reverse=True):
+        if form in text and not _USUAL_WORD.fullmatch(form):
+            text = re.sub(_pattern_of(form), LEFT_OUT, text)
+    return _without_forms(text)
+
+
+def redacted_values(values: Any, key: str = "") -> Any:
+    """Return a platform's settings as they may be stored. Keys may be nested or dotted."""
+    if isinstance(values, dict):
+        return {name: redacted_values(inner, f"{key}.{name}") for name, inner in values.items()}
+    if isinstance(values, list):
+        return [redacted_values(inner, key) for inner in values]
+    if not isinstance(values, str) or _SOURCE.match(values):
+        return values
+    if _is_secret_key(key, values):
+        return LEFT_OUT
+    return redacted(values) if key.rpartition(".")[2] in COMMANDS else _without_forms(without_known(values))
+
+
+def may_be_same(one: str, other: str) -> bool:
+    """Return whether two texts differ only where one of them has a secret left out."""
+    patterns = (".+".join(map(re.escape, each.split(LEFT_OUT))) for each in (one, other))
+    return any(re.fullmatch(pattern, text, re.DOTALL) for pattern, text in zip(patterns, (other, one), strict=True))
+
+
+def is_ordinary(text: str) -> bool:
+    """Return whether a text has only plain words, numbers and short names, and nothing in the form of a secret."""
+    words = re.split(r"""[\s\[\]{}"',.:/_=-]+""", text)
+    return all(_ORDINARY_WORD.fullmatch(word) for word in words) and _without_forms(text) == text
+
+
+def without_unusual(message: str, content: Any) -> str:
+    """Remove from a complaint about a file what it quotes of that file, unless that is ordinary.
+
+    A secret in the wrong place has no form by which it could be recognised.
+    """
+    words = {word for text in _unusual(content) for word in (text, *re.split(r"[\s,]+", text)) if len(word) >= SHORTEST}
+    for word in sorted((each for each in words if not is_ordinary(each)), key=len, reverse=True):
+        for form in (word, repr(word)[1:-1], word.lower()):
+            message = message.replace(form, LEFT_OUT)
+    return message
+
+
+def _unusual(content: Any) -> Iterator[str]:
+    """Yield every value that is no source of a secret, and every key that is no usual name."""
+    if isinstance(content, dict):
+        yield from (key for key in map(str, content) if not re.fullmatch(r"([a-z]+\d{,2}(\b|_)|[\d.*@-])+", key))
+    if isinstance(content, dict | list):
+        for inner in content.values() if isinstance(content, dict) else content:
+            yield from _unusual(inner)
+    elif not _SOURCE.match(str(content)):
+        yield str(content)
+
+
+def _is_weak(secret: str) -> bool:
+    """Return whether a secret may well occur in our own text by chance."""
+    return len(secret) < SHORTEST or bool(re.fullmatch(r"[A-Za-z][a-z _-]{,14}|[\d.]+", secret))
+
+
+def _is_secret_key(key: str, value: str) -> bool:
+    return bool(value and _SECRET_KEY.search(key) and not _NAMING_KEY.search(key) and not _REFERENCE.match(value))
+
+
+def _unquoted(value: str) -> str:
+    """Return a value without its quotes, or without the closing quote of a text around it."""
+    with suppress(ValueError):
+        if value[:1] in "\"'":
+            return shlex.split(value)[0] if value else ""
+    return value.strip("\\\"' ")
+
+
+def _without_forms(text: str) -> str:
+    for pattern in PATTERNS:
+        text = pattern.sub(lambda found: found.groupdict().get("name", "") + LEFT_OUT, text)
+    return text
+
+
+def _pattern_of(secret: str) -> str:
+    """Return a pattern that skips the longer words in which a weak password occurs by chance."""
+    if len(secret) < SHORTEST:
+        return rf"(?<!\w){re.escape(secret)}(?!\w)"
+    return f"{secret}(?![a-z])" if re.fullmatch("[a-z]{,12}", secret) else re.escape(secret)
+
+
+@lru_cache(maxsize=1024)
+def _forms(secret: str) -> frozenset[str]:
+    """Return a secret as a URL, JSON, Python, HTML and a shell write it, and in its encodings."""
+    raw = secret.encode(errors="replace")
+    in_url = urllib.parse.quote(raw, safe=""), urllib.parse.quote_plus(raw)
+    in_json = json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1], repr(secret)[1:-1]
+    in_xml = html.escape(secret, quote=False)
+    in_html = in_xml, in_xml.replace('"', "&quot;"), in_xml.replace('"', "&#34;").replace("'", "&#39;")
+    in_shell = secret.replace("'", "'\"'\"'")
+    encoded = (form.decode() for form in ways_to_write(raw))
+    return frozenset((secret, *in_url, *in_json, *in_html, in_shell, *encoded))
+
+
+def _of_environment() -> Iterator[str]:
+    for name, value in (*CALLERS.items(), *os.environ.items()):
+        if len(value) >= SHORTEST and re.search(NAMED, name, re.IGNORECASE):
+            yield value

@@ -1,0 +1,104 @@
+"""Check content against a JSON schema, and suggest the name that was meant."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Iterator
+from difflib import get_close_matches
+from functools import cache
+from typing import Any
+
+from chaosblink.system.redaction import LEFT_OUT, is_ordinary, redacted_values
+
+Schema = dict[str, Any]
+NEAR = 0.7
+"""The minimum similarity (difflib's ratio, 0 to 1) between a misspelt name and the intended one."""
+
+
+def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[str]:
+    """Yield what is wrong with the content, as in `edge.replicaCount="three": it takes a whole number from 1 to 9`.
+
+    The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
+    missing. A refused value is quoted only if it is ordinary, because it may be a secret in the wrong place.
+    """
+    for error in _validator()(schema).iter_errors(content):
+        place = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
+        written = json.dumps(error.instance, ensure_ascii=False, default=str)
+        message = " ".join(error.message.split())
+        if not is_ordinary(written) or redacted_values(error.instance, f".{place}") != error.instance:
+            written, message = LEFT_OUT, " ".join(error.message.replace(repr(error.instance), "it").split())
+        if error.validator == "additionalProperties":
+            yield f"there is no {place}{did_you_mean(place, list(keys(schema, schema)))}"
+        elif error.validator == "required":
+            if not partial:
+                yield f"{place}: {error.message}" if place else error.message
+        elif place:
+            right = error.schema.get("description")
+            yield f"{place}={written}: {f'it takes {right}' if right else message}"
+        else:
+            yield message
+
+
+@cache
+def _validator() -> Any:
+    """Return the class that checks a schema; building it takes longer than most checks."""
+    from jsonschema import Draft4Validator, Draft7Validator, validators  # imported on demand: takes 0.2 s
+
+    # as in draft 4, 8.0 is not an integer, because a user who writes 8.000 means 8000
+    return validators.extend(
+        Draft7Validator, {"additionalProperties": _others}, type_checker=Draft4Validator.TYPE_CHECKER
+    )
+
+
+def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
+    """Yield every dotted key that a part of a schema names."""
+    for name, inner in _resolved(node, schema).get("properties", {}).items():
+        yield f"{before}{name}"
+        yield from keys(inner, schema, f"{before}{name}.")
+
+
+def below(node: Schema, key: str | None, schema: Schema) -> Schema:
+    """Return the part of a schema for a key of a mapping, or with None for an item of a list; empty if it has none."""
+    if key is None:
+        found = node.get("items")
+    else:
+        patterns = (inner for pattern, inner in node.get("patternProperties", {}).items() if re.search(pattern, key))
+        found = node.get("properties", {}).get(key) or next(patterns, node.get("additionalProperties"))
+    return _resolved(found, schema) if isinstance(found, dict) else {}
+
+
+def did_you_mean(key: str, known: Collection[str]) -> str:
+    """Return `, did you mean ...?` where a known key is like this one, beside it or with the same end; else nothing."""
+    parent, _, name = key.rpartition(".")
+    beside = {each.rpartition(".")[2].lower(): each for each in known if each.rpartition(".")[0] == parent}
+    near = [beside[each] for each in get_close_matches(name.lower(), beside, 1, NEAR)]
+    alike = [each for each in known if each.lower().endswith(f".{name.lower()}")]
+    found = near or get_close_matches(key, alike, 1, 0)
+    return f", did you mean {found[0]}?" if found else ""
+
+
+def _resolved(node: Schema, schema: Schema) -> Schema:
+    return dict(schema["definitions"][node["$ref"].rpartition("/")[2]]) if "$ref" in node else node
+
+
+def _others(validator: Any, allowed: Any, content: Any, node: Schema) -> Iterator[Any]:
+    """Refuse names that the schema does not know; where it allows other names, refuse only misspelt ones."""
+    from jsonschema import ValidationError
+
+    known = node.get("properties", {})
+    for name in content if isinstance(content, dict) else ():
+        if name in known or any(re.search(pattern, name) for pattern in node.get("patternProperties", {})):
+            continue
+        if allowed is False or _misspelt(name, known):
+            yield ValidationError("unknown", path=[name])
+        else:
+            yield from validator.descend(content[name], allowed, path=name)
+
+
+def _misspelt(name: str, known: Schema) -> bool:
+    """Whether a name resembles a known one, or has a prefix (`PG_`) whose names are all known."""
+    prefixes = {each.lower().partition("_")[0] for each in known if "_" in each}
+    return name.lower().partition("_")[0] in prefixes or bool(
+        get_close_matches(name.lower(), [each.lower() for each in known], 1, NEAR)
+    )

@@ -1,0 +1,61 @@
+"""Names what a run tests, its subject: the version that the user states, or else the commit of their repository."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from chaosblink.instances import PlatformError
+
+VARIABLE = "CHAOSBLINK_SUBJECT"
+"""Holds the stated version, and takes the subject into a pod. An empty value means that there is none."""
+_LONGEST = 200
+"""The most characters in a subject, enough for an image's name with its digest."""
+_SHORTEST_COMMIT = 7
+_COMMIT = re.compile(r"^(?:[0-9a-f]{64}|[0-9a-f]{40})\b")
+_CHECKOUT = Path(__file__).resolve().parents[2]
+
+
+def current(platform_file: Path | None = None) -> str:
+    """Return the stated version, or the commit around the platform file or the current folder; empty without any.
+
+    Our own checkout says nothing about the servers in a platform file.
+    """
+    if VARIABLE in os.environ:
+        return checked(os.environ[VARIABLE])
+    for folder in (platform_file.parent, Path()) if platform_file else (Path(),):
+        try:
+            root, _, head = _git(folder, "rev-parse", "--show-toplevel", "HEAD").rpartition("\n")
+            changes = _git(folder, "status", "--porcelain", "--untracked-files=no")
+        except (OSError, subprocess.SubprocessError):
+            continue
+        if not platform_file or Path(root) != _CHECKOUT:
+            return f"{head} with uncommitted changes" if changes else head
+    return ""
+
+
+def checked(stated: str) -> str:
+    """Return a stated version; PlatformError unless it is one short line. Kubernetes would expand a `$`."""
+    if len(stated) > _LONGEST or not stated.isprintable() or "$" in stated:
+        step = f"give a commit or version of at most {_LONGEST} characters, on one line and without $"
+        raise PlatformError(f"--subject or {VARIABLE} is {stated[:40]!a}: {step}")
+    return stated.strip()
+
+
+def matches(recorded: str, demanded: str) -> bool:
+    """Return whether both name the same. A commit may be abbreviated, but must have had no uncommitted changes."""
+    short, long = sorted((recorded, demanded), key=len)
+    abbreviates = len(short) >= _SHORTEST_COMMIT and long.startswith(short) and _COMMIT.fullmatch(long)
+    return bool(recorded and (recorded == demanded or abbreviates))
+
+
+def shortened(subject: str) -> str:
+    """Return a subject with its commit abbreviated."""
+    return _COMMIT.sub(lambda found: found[0][:10], subject)
+
+
+def _git(folder: Path, *arguments: str) -> str:
+    command = ["git", "--no-optional-locks", "-C", str(folder), *arguments]
+    return os.fsdecode(subprocess.run(command, capture_output=True, check=True, timeout=60).stdout).strip()

@@ -1,0 +1,82 @@
+"""Lets this process read and write UTF-8 in any locale, and print on any terminal without secrets."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import io
+import locale
+import os
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+
+from chaosblink.system.environment import LANGUAGE
+from chaosblink.system.redaction import without_known
+
+SPELLED = {"\N{CHECK MARK}": "ok", "\N{BALLOT X}": "no", "\N{EN DASH}": "-", "\N{HORIZONTAL ELLIPSIS}": "..."}
+"""Replacements for characters that a terminal's encoding lacks; others become a question mark."""
+
+ENCODING = "CHAOSBLINK_ENCODING"
+"""Environment: the terminal's encoding, if this process uses another one."""
+VERBOSE = "CHAOSBLINK_VERBOSE"
+"""Environment: 1 has the effect of `--verbose`."""
+
+
+def is_verbose() -> bool:
+    """Return whether the user has asked for every step and every promise."""
+    return os.environ.get(VERBOSE) == "1"
+
+
+def aligned(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
+    """Return a line for each row, with its cells in columns. Those numbered in `right` are aligned to the right.
+
+    A cell may be coloured with `click.style`. No line wraps, so that programs can read the table.
+    """
+    from rich.console import Console  # most processes print no table
+    from rich.table import Table
+    from rich.text import Text
+
+    grid = Table.grid(padding=(0, 2))
+    for row in rows:
+        grid.add_row(*(Text.from_ansi(cell) for cell in row))
+    for number in right:
+        grid.columns[number].justify = "right"
+    console = Console(file=(out := io.StringIO()), width=sys.maxsize, color_system="standard")
+    console.print(grid)
+    return [line.rstrip() for line in out.getvalue().splitlines()] if grid.rows else []
+
+
+def use_utf8() -> None:
+    """Read and write files in UTF-8 in this process, whatever the locale, and print any text on any terminal."""
+    with contextlib.suppress(locale.Error):
+        locale.setlocale(locale.LC_CTYPE, LANGUAGE["LC_ALL"])
+    codecs.register_error("spelled", _spelled)
+    encoding = os.environ.pop(ENCODING, "")
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(encoding=encoding or stream.encoding, errors="spelled")
+
+
+def hide_secrets() -> None:
+    """Remove the registered secrets from all that this process prints from now on.
+
+    The filter is on the streams' buffers, because click wraps a buffer anew if its stream is not UTF-8.
+    """
+    for stream in (sys.stdout, sys.stderr):
+        if (buffer := getattr(stream, "buffer", None)) and not isinstance(buffer.write, partial):
+            buffer.write = partial(_write_without_secrets, buffer.write)
+
+
+def _write_without_secrets(write: Callable[[bytes], int], data: bytes) -> int:
+    text = str(data, "utf-8", "surrogateescape")
+    if (shown := without_known(text)) == text:
+        return write(data)
+    write(shown.encode("utf-8", "surrogateescape"))
+    return len(data)
+
+
+def _spelled(error: UnicodeError) -> tuple[str, int]:
+    if not isinstance(error, UnicodeEncodeError):
+        raise error
+    return "".join(SPELLED.get(sign, "?") for sign in error.object[error.start : error.end]), error.end

@@ -1,0 +1,119 @@
+"""Read and write plain text and JSON as people save them. Errors are one line."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import errno
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from chaosblink.instances import PlatformError
+from chaosblink.system.redaction import without_known
+
+FORMAT = 1
+"""The format version of stored JSON: run.json (for the run's whole folder), knee.json, platform.json, the journal."""
+MARKS = (
+    (codecs.BOM_UTF8, "utf-8"),
+    (codecs.BOM_UTF32_LE, "utf-32-le"),  # begins with UTF-16's mark
+    (codecs.BOM_UTF32_BE, "utf-32-be"),
+    (codecs.BOM_UTF16_LE, "utf-16-le"),
+    (codecs.BOM_UTF16_BE, "utf-16-be"),
+)
+
+
+class FileError(PlatformError, ValueError):
+    """A file is not what it should be; the message names the file, the line and the cause."""
+
+
+def read_text(path: Path) -> str:
+    r"""Return a file's text with `\n` as the end of every line, whatever the locale; FileError when it has none."""
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        raise FileError(f"{path} cannot be read: {error.strerror}") from None
+    try:
+        text = _decoded(content)
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        byte = f"byte 0x{error.object[error.start]:02x} is not {error.encoding.upper()}"
+        raise FileError(f"{path}, line {line}: {byte}; save the file as UTF-8") from None
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def read_json(path: Path) -> Any:
+    """Return what a JSON file holds; FileError for one that is broken or has a key twice."""
+    text = read_text(path)
+    try:
+        return json.loads(text, object_pairs_hook=_pairs)
+    except json.JSONDecodeError as error:
+        raise FileError(f"{path}, line {error.lineno}: {error.msg} (JSON)") from None
+    except ValueError as error:
+        raise FileError(f"{path}: {error}") from None
+
+
+FULL = (errno.ENOSPC, errno.EDQUOT)
+REMEDIES = {
+    **dict.fromkeys(FULL, "make room there"),
+    errno.EROFS: "choose another folder",
+    errno.EACCES: "choose a folder that you own, or use sudo",
+    errno.EPERM: "choose a folder that you own, or use sudo",
+    errno.ENOTDIR: "there is a file where a folder should be: rename it",
+    errno.EEXIST: "rename what is there",
+    errno.EISDIR: "there is a folder where a file should be: rename it",
+    errno.ENAMETOOLONG: "choose a shorter name",
+    errno.ENOENT: "make its folder first",
+}
+"""What a person can do about a file that cannot be written, by the error's number."""
+
+
+def write_text(path: Path, text: str) -> None:
+    """Write a whole file without secrets, or leave the old one as it is; FileError with the cause and next step."""
+    part = path.with_name(f".{os.getpid()}.part")
+    try:
+        part.write_text(without_known(text), encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
+        part.replace(path)
+    except OSError as error:
+        with contextlib.suppress(OSError):
+            part.unlink()
+        raise unwritten(path, error) from None
+
+
+def unwritten(path: Path | str, error: OSError) -> FileError:
+    """Return the error that says why a file cannot be written, and what to do."""
+    remedy = REMEDIES.get(error.errno or 0, "choose another folder")
+    return FileError(f"{path} cannot be written: {error.strerror or error}; {remedy}")
+
+
+def check_names(*paths: Path | str) -> None:
+    """Raise FileError for a path that this process spells differently from its children, which all use UTF-8."""
+    for path in paths if sys.getfilesystemencoding() != "utf-8" else ():
+        if not str(path).isascii():
+            raise FileError(f"{path} has a letter outside ASCII, which needs a UTF-8 locale: set LC_ALL=C.UTF-8")
+
+
+def check_format(stored: Any, path: Path) -> None:
+    """Raise FileError when a file that chaosblink stored has a newer format than this one reads; none means 1."""
+    found = stored.get("format", 1) if isinstance(stored, dict) else 1
+    if not isinstance(found, int) or found > FORMAT:
+        raise FileError(f"{path} has format {found}, and this chaosblink reads up to {FORMAT}: use a newer one for it")
+
+
+def _decoded(content: bytes) -> str:
+    for mark, encoding in MARKS:
+        if content.startswith(mark):
+            return content[len(mark) :].decode(encoding)
+    if len(content) > 1 and not all(content[:2]):  # only two-byte encodings start text with a zero byte
+        return content.decode("utf-16-be" if content[0] == 0 else "utf-16-le")
+    return content.decode()
+
+
+def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    found = dict(pairs)
+    if len(found) < len(pairs):
+        keys = [key for key, _ in pairs]
+        raise ValueError(f"the key {next(key for key in keys if keys.count(key) > 1)} occurs twice")
+    return found

@@ -1,0 +1,48 @@
+"""Finds the commit of this code. It imports only the standard library, because the build runs it by its path."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import hashlib
+import os
+import subprocess
+from pathlib import Path
+
+WRITTEN = Path(__file__).parents[1] / "commit.txt"
+"""What `hatch_build.py` puts into wheels and source distributions, which have no repository."""
+UNKNOWN = "not from a repository"
+_ROOT = Path(__file__).resolve().parents[2]
+
+
+@functools.cache
+def commit() -> str:
+    """Return the short commit, and a digest of the tracked files that differ from it; `UNKNOWN` without git."""
+    if inherited := os.environ.get("CHAOSBLINK_COMMIT"):  # a pod gets it from the checkout that started it
+        return inherited
+    if WRITTEN.exists():
+        return WRITTEN.read_text().strip()
+    try:
+        head = _git("rev-parse", "--short", "HEAD")
+        changes = _git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no")
+    except (OSError, subprocess.CalledProcessError):
+        return UNKNOWN
+    changed = [line.split(maxsplit=1)[1] for line in changes.split("\0")[:-1]]
+    return f"{head} with uncommitted changes {_digest(changed)}" if changed else head
+
+
+def _digest(names: list[str]) -> str:
+    """Return a short digest of the names and contents of files in the checkout."""
+    found = hashlib.sha256()
+    for name in sorted(names):
+        found.update(os.fsencode(name) + b"\0")
+        with contextlib.suppress(OSError):  # it was removed
+            found.update(hashlib.sha256((_ROOT / name).read_bytes()).digest())
+    return found.hexdigest()[:6]
+
+
+def _git(*arguments: str) -> str:
+    """Ask this checkout's repository, even if another user owns it, and never one that surrounds the checkout."""
+    # without the lock, status does not rewrite the owner's index
+    command = ["git", "--no-optional-locks", f"--git-dir={_ROOT / '.git'}", f"--work-tree={_ROOT}", *arguments]
+    return os.fsdecode(subprocess.run(command, cwd=_ROOT, capture_output=True, check=True).stdout).strip()

@@ -1,0 +1,214 @@
+"""Read YAML as people save it. Errors are one line, with the file and the line."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any, cast
+
+import yaml
+
+from chaosblink.system.redaction import is_ordinary
+from chaosblink.system.scalars import Written
+from chaosblink.system.text_files import FileError, read_text
+
+_MOST_REPEATED = 100_000
+"""How many values the aliases of one text may repeat. A long value counts once more for every 100 characters."""
+_DEEPEST = 100
+"""How many lists and mappings may be inside each other, with those that aliases stand for."""
+_FASTEST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+"""libyaml's loader if available, which is ten times as fast as PyYAML's own."""
+_SPECIAL = "YAML takes a text that begins with !, & or * for a tag, an anchor or an alias; put text in quotes"
+
+
+class _TooLargeError(yaml.MarkedYAMLError):
+    """A text is beyond a limit. The message quotes nothing of it."""
+
+
+class _Limited(_FASTEST):  # type: ignore[misc, valid-type]
+    """Refuse a text that is too deep, or whose aliases expand too far, before anything is built from it."""
+
+    def __init__(self, stream: str | bytes | IO[Any]) -> None:
+        text = stream if isinstance(stream, str | bytes) else stream.read()
+        with suppress(yaml.scanner.ScannerError, yaml.parser.ParserError):  # raised again when that document is read
+            _check_size(text)
+        super().__init__(text)
+
+
+LOADER: Any = _Limited
+"""The base of every loader, so that each has the limits."""
+
+
+def load(text: str) -> Any:
+    """Return the one document of a YAML text; yaml.YAMLError if it is invalid."""
+    return yaml.load(text, Loader=LOADER)
+
+
+def load_all(text: str | bytes) -> Iterator[Any]:
+    """Yield every document of a YAML text, None for an empty one; yaml.YAMLError if one is invalid."""
+    yield from yaml.load_all(text, Loader=LOADER)
+
+
+def read_yaml(path: Path, written: bool = False) -> Any:
+    """Return what a YAML file holds (None for an empty one); FileError for one that is broken or has a key twice.
+
+    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, every value that YAML does not take for text is a
+    `Written`, whose meaning is that of YAML 1.1 as the Chaos Toolkit reads it; the caller decides which is wanted.
+    """
+    return parsed(read_text(path), path, written)
+
+
+def parsed(text: str, path: Path, written: bool = False) -> Any:
+    """Return what the text of a YAML file holds; FileError as `read_yaml`."""
+    try:
+        return yaml.load(text, Loader=_AsWritten if written else _Decimal)
+    except yaml.MarkedYAMLError as error:
+        place = error.problem_mark or error.context_mark
+        line = place.line + 1 if place else 1
+        raise FileError(f"{path}, line {line}: {_cause(text, line, error)}") from None
+    except yaml.YAMLError as error:
+        raise FileError(f"{path}: {' '.join(str(error).split())}") from None
+
+
+def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
+    if isinstance(error, _TooLargeError):
+        return str(error.problem)
+    lines = text.split("\n")[:line]
+    if re.match(r" *\t", lines[-1]):
+        return "it begins with a tab, and YAML wants spaces"
+    if any(re.search(r"(^|[:-])\s*\u00a0", each) for each in lines):
+        return "this line or one above has a no-break space (copied from a web page?); YAML needs a plain one"
+    if re.search("tag|alias|anchor", said := " ".join(filter(None, (error.context, error.problem)))):
+        return _SPECIAL if "'" in said else said  # it quotes the text, which may be a password
+    return said
+
+
+@dataclass
+class _Size:
+    """How many values a node has, and how many levels, once its aliases are expanded."""
+
+    values: int = 1
+    levels: int = 0
+    complete: bool = True
+
+
+def _check_size(text: str | bytes) -> None:
+    """Raise _TooLargeError at the first place where a text exceeds a limit; all its documents share one allowance.
+
+    This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
+    """
+    anchors: dict[str | None, _Size] = {}
+    around, repeated = [_Size()], 0
+    for event in yaml.parse(text, Loader=_FASTEST):
+        size = _Size(0)
+        if isinstance(event, yaml.CollectionStartEvent):
+            anchors[event.anchor] = _Size(levels=1, complete=False)
+            around.append(anchors[event.anchor])
+        elif isinstance(event, yaml.CollectionEndEvent):
+            size = around.pop()
+            size.complete = True
+        elif isinstance(event, yaml.ScalarEvent):
+            size = anchors[event.anchor] = _Size(1 + len(event.value) // 100)
+        elif isinstance(event, yaml.AliasEvent):
+            size = anchors.get(event.anchor, size)  # the loader reports an unknown one
+            repeated += size.values
+        if problem := _exceeded(size, len(around) - 1, repeated):
+            raise _TooLargeError(problem=problem, problem_mark=cast("yaml.Mark", event.start_mark))
+        around[-1].values += size.values
+        around[-1].levels = max(around[-1].levels, size.levels + 1)
+
+
+def _exceeded(size: _Size, depth: int, repeated: int) -> str:
+    if not size.complete:
+        return "an alias is inside the value that it stands for: remove it"
+    if repeated > _MOST_REPEATED:
+        return f"aliases repeat more than {_MOST_REPEATED:,} values: use fewer aliases inside each other"
+    if depth + size.levels > _DEEPEST:
+        return f"lists and mappings are more than {_DEEPEST} levels deep: look for missing brackets, or flatten them"
+    return ""
+
+
+class _EachKeyOnce(_Limited):
+    """Reject duplicate keys, which YAML forbids and PyYAML silently accepts."""
+
+    def construct_document(self, node: yaml.Node) -> Any:
+        """Check the document as written; merged mappings (`<<`) may repeat a key afterwards."""
+        _check_keys(node, set())
+        return super().construct_document(node)
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Name the line of a text that only looks like a date or a number, such as 2020-13-45."""
+        try:
+            return super().construct_object(node, deep)
+        except (ValueError, KeyError, AttributeError) as error:
+            is_safe = isinstance(error, ValueError) and is_ordinary(str(node.value))
+            problem = f"{error if is_safe else 'the value is not valid'}; put text in quotes"
+            raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from None
+
+
+class _Decimal(_EachKeyOnce):
+    """Read no number as octal or as base 60."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Return 010 as ten and 12:30 as text."""
+        if isinstance(node, yaml.ScalarNode) and node.tag.endswith((":int", ":float")):
+            if re.fullmatch(r"[-+]?0[0-9][0-9_]{0,18}", node.value):
+                return int(node.value.replace("_", ""))
+            if ":" in node.value:
+                return node.value
+        return super().construct_object(node, deep)
+
+
+class _AsWritten(_EachKeyOnce):
+    """Keep the text of switches, numbers, dates and nulls."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Return a `Written` for a single value that is not text."""
+        found = super().construct_object(node, deep)
+        if isinstance(node, yaml.ScalarNode) and not isinstance(found, str):
+            return Written.of(node.value, found, node.start_mark.line + 1)
+        return found
+
+
+def _check_keys(node: yaml.Node, checked: set[int]) -> None:
+    if id(node) in checked:
+        return
+    checked.add(id(node))
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            _check_keys(item, checked)
+    elif isinstance(node, yaml.MappingNode):
+        seen = set()
+        for key, inner in node.value:
+            if isinstance(key, yaml.ScalarNode) and key.value in seen:
+                raise yaml.MarkedYAMLError(problem=f"the key {key.value} occurs twice", problem_mark=key.start_mark)
+            seen.add(key.value if isinstance(key, yaml.ScalarNode) else id(key))
+            _check_keys(inner, checked)
+
+
+class _Lenient(_Limited):
+    """Read as Helm and Kubernetes do: a key may repeat, and dates and `=` are text."""
+
+
+for _tag in ("timestamp", "value", "binary"):
+    _Lenient.add_constructor(f"tag:yaml.org,2002:{_tag}", _Lenient.construct_scalar)
+
+
+def _documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
+    """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
+    found, line = [], 1
+    try:
+        loader = _Lenient(text)
+        while loader.check_node():
+            line = (node := loader.get_node()).start_mark.line + 1
+            found.append((node, loader.construct_document(node)))
+    except (_TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else line
+        raise FileError(f"{name}, line {line}: {_cause(text, line, error)}") from None
+    except (yaml.YAMLError, ValueError, KeyError) as error:
+        line = mark.line + 1 if (mark := getattr(error, "problem_mark", None)) else line
+        raise FileError(f"{name}, line {line}: an alias, a tag or a character is not valid; quote the text") from None
+    return found

@@ -1,0 +1,43 @@
+"""Runs a program in this terminal, so that nothing of it outlives an interrupted command."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+import psutil
+
+from chaosblink.system.interrupts import postponed, undisturbed
+
+ENDS_WITHIN_S = 10
+
+
+def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
+    """Return the program's exit code.
+
+    After an interrupt, end its descendants too: a `kind create` that went on would race with the cluster's removal.
+    """
+    child = None
+    try:
+        with postponed():
+            child = subprocess.Popen(command, env=variables)
+        return child.wait()
+    except BaseException:
+        if child:
+            with undisturbed():
+                _end_with_descendants(child.pid)
+                child.wait()
+        raise
+
+
+def _end_with_descendants(pid: int) -> None:
+    try:
+        left = [first := psutil.Process(pid), *first.children(recursive=True)]
+    except psutil.NoSuchProcess:
+        return
+    for end in (psutil.Process.terminate, psutil.Process.kill):
+        for process in left:
+            with suppress(psutil.Error):
+                end(process)
+        left = psutil.wait_procs(left, ENDS_WITHIN_S)[1]

@@ -1,0 +1,126 @@
+"""HTTP to a server's pod through the cluster's API. Finds out whether it speaks TLS, and which CA has signed for it."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field
+
+import httpx
+from cryptography import x509
+
+from chaosblink.components.entry import CA
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.platform_file import Part
+from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.forwarding import LOOPBACK, Tunnel
+from chaosblink.platforms.kubernetes.listing import Member
+
+ANSWERS_WITHIN_S = 90.0
+"""Seconds for one request. Vault answers its initialisation only after Raft's first election."""
+HANDSHAKE_S = 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class Door:
+    """A port on this machine that leads to a server. `ca` is empty unless it speaks TLS."""
+
+    http: httpx.Client
+    port: int
+    ca: str = field(default="", repr=False)
+    host: str = ""
+    """A name in its certificate."""
+
+    @property
+    def scheme(self) -> str:
+        return "https" if self.ca else "http"
+
+
+@contextmanager
+def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[Door]:
+    """Yield the way to a server, whose certificate may be for `host`.
+
+    OSError while it does not listen; PlatformError if its CA is not found.
+    """
+    with closing(Tunnel(api, server, server.instance.port, ANSWERS_WITHIN_S)) as tunnel:
+        ca, context = "", ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        if certificate := _certificate(tunnel.port):
+            host = _name_in(certificate, host)
+            ca, context = _authority(api, part, server, tunnel.port, host)
+        with httpx.Client(
+            base_url=f"{'https' if ca else 'http'}://{LOOPBACK}:{tunnel.port}",
+            verify=context,
+            timeout=ANSWERS_WITHIN_S,
+            trust_env=False,
+            event_hooks={"request": [lambda request: request.extensions.update(sni_hostname=host)]},
+        ) as http:
+            yield Door(http, tunnel.port, ca, host)
+
+
+def _handshake(port: int, context: ssl.SSLContext, host: str | None = None) -> bytes | None:
+    with (
+        socket.create_connection((LOOPBACK, port), HANDSHAKE_S) as plain,
+        context.wrap_socket(plain, server_hostname=host) as secured,
+    ):
+        return secured.getpeercert(binary_form=True)
+
+
+def _certificate(port: int) -> x509.Certificate | None:
+    """Return what a server presents; None if it answers in plain text. Nothing else is sent over this connection."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    try:
+        return x509.load_der_x509_certificate(_handshake(port, context) or b"")
+    except ssl.SSLError as error:
+        if error.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"):
+            return None
+        raise
+
+
+def _name_in(certificate: x509.Certificate, wanted: str) -> str:
+    """Return `wanted` if the certificate is for that name, or else its first name."""
+    names: list[str] = []
+    with suppress(x509.ExtensionNotFound):
+        alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        names = alternatives.get_values_for_type(x509.DNSName)
+    if not names or {wanted, f"*.{wanted.partition('.')[2]}"} & {*names}:
+        return wanted
+    return min(names, key=lambda name: "*" in name).replace("*", "any").lower()
+
+
+def _authority(api: Api, part: Part, server: Member, port: int, host: str) -> tuple[str, ssl.SSLContext]:
+    """Return the first CA that a server's certificate passes: the entry's, or one that its pod mounts."""
+    named = (
+        [api.secret(part.namespace, part.sources[CA][0]).get(part.sources[CA][1], b"")] if CA in part.sources else []
+    )
+    why = "its pod mounts no certificate"
+    for text in [each.decode(errors="replace") for each in named] or mounted(api, server):
+        if "BEGIN CERTIFICATE" in text and "PRIVATE KEY" not in text:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            try:
+                context.load_verify_locations(cadata=text)
+                _handshake(port, context, host)
+            except ssl.SSLCertVerificationError as error:
+                why = error.verify_message
+                continue
+            return text, context
+    raise PlatformError(
+        f"{server.instance.name} speaks TLS, but no known CA fits ({why}); "
+        f"name one in the file for --platform, as in `{part.kind}: {{keys: {{{CA}: SECRET/KEY}}}}`"
+    )
+
+
+def mounted(api: Api, server: Member) -> Iterator[str]:
+    """Yield the values of the Secrets and ConfigMaps that a pod mounts; of each, the likely CAs first."""
+    for volume in (server.pod or {})["spec"].get("volumes") or []:
+        for source in (volume, *volume.get("projected", {}).get("sources", [])):
+            held: dict[str, str] = {}
+            with suppress(Missing):
+                if secret := source.get("secret"):
+                    found = api.secret(server.namespace, secret.get("secretName") or secret["name"])
+                    held = {key: value.decode(errors="replace") for key, value in found.items()}
+                elif "configMap" in source:
+                    held = api.config_map(server.namespace, source["configMap"]["name"])
+            yield from (held[key] for key in sorted(held, key=lambda key: "ca" not in key))

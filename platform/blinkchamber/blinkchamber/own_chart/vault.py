@@ -1,0 +1,279 @@
+"""Initialises and unseals a chart's Vault or OpenBao, and gives the suite's clients an engine and a token.
+
+Keys and tokens travel only in the bodies and headers of requests, and rest in Secrets.
+"""
+
+from __future__ import annotations
+
+import shlex
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import httpx
+import tenacity
+
+from blinkchamber.own_chart import pods, stored_secrets
+from blinkchamber.own_chart.pods import Door
+from chaosblink.components.entry import CA
+from chaosblink.instances import PlatformError, authority
+from chaosblink.platforms.file.place_keys import _AFTER_START_INPUT, AFTER_START
+from chaosblink.platforms.file.platform_file import Part
+from chaosblink.platforms.kubernetes import described
+from chaosblink.platforms.kubernetes.api import Api, Json
+from chaosblink.platforms.kubernetes.execution import output_of
+from chaosblink.platforms.kubernetes.listing import Member
+from chaosblink.products.vault.check import Answered, accepted
+from chaosblink.products.vault.description import ADMIN_TOKEN, _seal_type
+from chaosblink.waiting import Timeout, require, until
+
+NAME = "chaosblink"
+"""The name of the engine and of the policy."""
+ACCOUNT, ROOT, UNSEAL = "chaosblink-vault", "chaosblink-vault-root", "chaosblink-vault-unseal"
+"""The Secrets with the clients' account, with an administrator's `token`, and with the unseal `keys`, one per line.
+
+They are separate, because a run may read the first and the last.
+"""
+TOKEN_KEYS = ("token", ADMIN_TOKEN)
+"""The keys of ACCOUNT with the clients' token."""
+JOINS_WITHIN_S = 120.0
+"""Seconds in which a server must join the leader."""
+STEP_S = 60.0
+TOKEN_TTL = "168h"
+POLICY = """
+path "MOUNT/data/chaos/*" { capabilities = ["create"] }
+path "MOUNT/metadata/chaos/*" { capabilities = ["list", "delete"] }
+path "sys/storage/raft/configuration" { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/*" { capabilities = ["read"] }
+path "sys/config/state/sanitized" { capabilities = ["read"] }
+path "sys/ha-status" { capabilities = ["read"] }
+path "sys/audit" { capabilities = ["read", "sudo"] }
+path "auth/token/revoke-self" { capabilities = ["update"] }
+"""
+"""The clients write below chaos/, and the conformance rules read the rest."""
+
+
+def _may_pass(error: BaseException) -> bool:
+    """Return whether a change of the leader explains an error. On a busy machine, a new Vault has some."""
+    is_unavailable = isinstance(error, Answered) and not 400 <= error.status < 500
+    return is_unavailable or isinstance(error, OSError | httpx.HTTPError)
+
+
+class Vault:
+    """The servers of an entry. Only those in a cluster of our own are initialised and unsealed."""
+
+    def __init__(self, api: Api, part: Part, progress: Callable[[str], None], own_cluster: bool) -> None:
+        self._api, self.part, self._progress, self._own_cluster = api, part, progress, own_cluster
+        self.waits_for = "no server runs"
+        """Why it is not open; empty once it has a leader and every server is unsealed."""
+        self._leader: Member | None = None
+        self._unsaved: dict[str, dict[str, str]] = {}
+        self._outside_since: dict[str, float] = {}
+        self._open_lives: list[Any] = []
+
+    def advance(self) -> None:
+        """Take the steps that are possible now; PlatformError only if waiting cannot help."""
+        servers = described.members(self._api, self.part)
+        lives = [(each.instance, (each.container or {}).get("state")) for each in servers]
+        if not servers or lives == self._open_lives:
+            return
+        self._save()
+        seals, self._leader = {}, None
+        for server in servers:
+            with suppress(OSError, httpx.HTTPError, Answered), self._door(server) as door:
+                seals[server.instance.name] = _ask(door, "GET", "sys/seal-status")
+                if not seals[server.instance.name]["sealed"] and _leads(door):
+                    self._leader = server
+        is_new = len(seals) == len(servers) and not any(seal["initialized"] for seal in seals.values())
+        lacks = []
+        for server in servers:
+            if (seal := seals.get(server.instance.name)) is None:
+                lacks.append(f"{server.instance.name} does not answer")
+            elif seal["sealed"]:
+                lacks.append(f"{server.instance.name} is {'sealed' if seal['initialized'] else 'not initialised'}")
+                try:
+                    self._open(server, seal, is_first=is_new and server is servers[0])
+                except (OSError, httpx.HTTPError, Answered) as error:
+                    lacks[-1] += f" ({error})"
+        self.waits_for = ", ".join(lacks) or ("" if self._leader else "no server leads")
+        if not self.waits_for:
+            self._outside_since.clear()
+        self._open_lives = [] if self.waits_for else lives
+
+    def _open(self, server: Member, seal: Json, is_first: bool) -> None:
+        """Initialise, join or unseal a sealed server."""
+        if not self._own_cluster:
+            return
+        with self._door(server) as door:
+            if is_first and not self._secret(ROOT, "token"):
+                self._initialise(door, seal)
+                self._progress(f"initialised Vault; its keys are in the Secrets {ROOT} and {UNSEAL}")
+            elif not seal["initialized"] and not (self._leader and self._join(server, door, self._leader, seal)):
+                return
+            for key in self._secret(UNSEAL, "keys").split() if _seal_type(seal) == "shamir" else ():
+                _ask(door, "PUT", "sys/unseal", {"key": key})
+
+    def _initialise(self, door: Door, seal: Json) -> None:
+        kind = "secret" if _seal_type(seal) == "shamir" else "recovery"
+        made = _ask(door, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
+        self._unsaved = {ROOT: {"token": made["root_token"]}}
+        if kind == "secret":
+            self._unsaved[UNSEAL] = {"keys": "\n".join(made["keys_base64"])}
+        self._save()
+
+    def _save(self) -> None:
+        """Store the keys. They stay in memory until the API has them, because Vault tells them only once."""
+        for name, values in self._unsaved.items():
+            stored_secrets.store(self._api, self.part.namespace, name, values)
+        self._unsaved = {}
+
+    def _join(self, server: Member, door: Door, leader: Member, seal: Json) -> bool:
+        """Join a server to the leader, unless its configuration does that. Return whether it may be unsealed now."""
+        name, since = server.instance.name, self._outside_since.setdefault(server.instance.name, time.monotonic())
+        is_raft = seal.get("storage_type") == "raft"
+        by_itself = not is_raft or any("retry_join" in text for text in pods.mounted(self._api, server))
+        if time.monotonic() - since > JOINS_WITHIN_S:
+            look_at = "its retry_join" if is_raft and by_itself else "its storage"
+            raise PlatformError(f"{name} has not joined Vault within {JOINS_WITHIN_S:g} s; check its log and {look_at}")
+        if by_itself:
+            return is_raft  # with a Shamir seal, some versions call themselves initialised only after the key
+        with self._door(leader) as its:
+            address = f"{its.scheme}://{authority(leader.instance.address, leader.instance.port)}"
+            trust = {"leader_ca_cert": its.ca, "leader_tls_servername": its.host} if its.ca else {}
+        _ask(door, "POST", "sys/storage/raft/join", {"leader_api_addr": address, **trust})
+        self._progress(f"joined {name} to Vault, because it has no retry_join")
+        return True
+
+    def wait_until_open(self, within: float) -> None:
+        """Advance until it is open; PlatformError says what it lacks."""
+        failures: list[PlatformError] = []
+
+        def over() -> bool:
+            self._open_lives = []  # the leader may have changed
+            try:
+                self.advance()
+            except PlatformError as error:
+                failures[:] = [error]
+                return type(error) is PlatformError  # the API's errors may pass
+            failures.clear()
+            return not self.waits_for
+
+        with suppress(Timeout):
+            until(over, within, "Vault is open", every=1.0)
+        if failures:
+            raise failures[0]
+        if self.waits_for:
+            step = "see its pods' logs" if self._own_cluster else "initialise and unseal it yourself"
+            raise PlatformError(f"Vault is not open: {self.waits_for}; {step}")
+
+    @contextmanager
+    def variables(self) -> Iterator[dict[str, str]]:
+        """Yield the variables with which Vault's own command reaches the leader as its administrator."""
+        with self._at_leader() as door, tempfile.TemporaryDirectory() as folder:
+            found = {"ADDR": str(door.http.base_url).rstrip("/"), "TOKEN": self.administrator()}
+            if door.ca:
+                Path(folder, CA).write_text(door.ca, encoding="ascii")
+                found |= {"CACERT": str(Path(folder, CA)), "TLS_SERVER_NAME": door.host}
+            yield {f"{product}_{name}": value for product in ("VAULT", "BAO") for name, value in found.items()}
+
+    @tenacity.retry(
+        retry=tenacity.retry_if_exception(_may_pass),
+        stop=tenacity.stop_after_attempt(4),
+        wait=tenacity.wait_fixed(2),
+        reraise=True,
+    )
+    def account(self) -> Json:
+        """Create the engine, the policy and a token; return the entry's keys for them."""
+        mount, token = self.part.written.get("mount", NAME), self.administrator()
+        with self._at_leader() as door:
+            if f"{mount}/" not in _ask(door, "GET", "sys/mounts", token=token)["data"]:
+                _ask(door, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
+            _ask(door, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
+            if earlier := self._secret(ACCOUNT, "token"):
+                _revoke(door, earlier)  # once it is replaced, `disallow` could not find it
+            wanted = {"policies": [NAME], "ttl": TOKEN_TTL, "display_name": NAME}
+            own = _ask(door, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
+            values = {"token": own, **({CA: door.ca} if door.ca else {}), **stored_secrets.issued_by(self.part)}
+            if _ask(door, "GET", "sys/seal-status").get("storage_type") == "raft":
+                values[ADMIN_TOKEN] = own
+                self._until_all_vote(door, own)
+        stored_secrets.store(self._api, self.part.namespace, ACCOUNT, values)
+        self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
+        return {"secret": ACCOUNT, "mount": mount, **({"host": door.host} if door.ca else {})}
+
+    def revoke(self, token: str) -> None:
+        """Revoke the clients' token. That needs no administrator."""
+        with self._at_leader() as door:
+            _revoke(door, token)
+
+    def _until_all_vote(self, door: Door, token: str) -> None:
+        """Give autopilot the time to promote new servers. If it does not, conformance says so."""
+
+        def all_vote() -> bool:
+            state = _ask(door, "GET", "sys/storage/raft/autopilot/state", token=token)["data"]
+            return bool(state["healthy"]) and len(state["voters"]) >= len(self._open_lives)
+
+        with suppress(Timeout):
+            until(all_vote, STEP_S if self._own_cluster else 0, "every server votes", every=1.0)
+
+    def after_start(self) -> Json:
+        """Return the entry's keys that unseal a restarted server; none if there is no Secret with unseal keys."""
+        if not self._secret(UNSEAL, "keys"):
+            return {}
+        with self._at_leader() as door:
+            assert self._leader
+            place = (self._leader.namespace, self._leader.instance.name, self._leader.box)
+        program = output_of(self._api, place, ["sh", "-c", "command -v bao || command -v vault"]).strip()
+        # It talks to its own pod, whose address no certificate has.
+        write = f"{program} write -address={door.scheme}://{{address}}{' -tls-skip-verify' if door.ca else ''}"
+        script = f'while read -r key; do printf %s "$key" | {write} sys/unseal key=- || exit; done'
+        self._progress("Vault has a Shamir seal, so the suite unseals each server that restarts")
+        return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {_AFTER_START_INPUT: f"{UNSEAL}/keys"}}
+
+    @contextmanager
+    def _at_leader(self) -> Iterator[Door]:
+        self.wait_until_open(STEP_S if self._own_cluster else 0)
+        assert self._leader
+        with self._door(self._leader) as door:
+            # A new leader refuses requests until it has loaded its engines.
+            require(lambda: door.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5)
+            yield door
+
+    def _door(self, server: Member) -> AbstractContextManager[Door]:
+        host = self.part.written.get("host") or f"{self.part.service_name}.{self.part.namespace}.svc"
+        return pods.opened(self._api, self.part, server, host)
+
+    def administrator(self) -> str:
+        """Return the administrator's token; PlatformError if there is none."""
+        if token := self._secret(ROOT, "token"):
+            return token
+        raise PlatformError(
+            f"the suite has not initialised this Vault, so it needs a `token` in a Secret in {self.part.namespace}: "
+            f"an administrator's in {ROOT}, or one for the clients in {ACCOUNT}"
+        )
+
+    def _secret(self, name: str, key: str) -> str:
+        return stored_secrets.read(self._api, self.part.namespace, name).get(key, "")
+
+
+def _revoke(door: Door, token: str) -> None:
+    try:
+        _ask(door, "POST", "auth/token/revoke-self", token=token)
+    except Answered as refusal:
+        if refusal.status != httpx.codes.FORBIDDEN:  # that is the answer to a token that is invalid already
+            raise
+
+
+def _leads(door: Door) -> bool:
+    """Return whether an unsealed server takes writes. One whose storage has no HA always does."""
+    said = _ask(door, "GET", "sys/leader")
+    return bool(said.get("is_self") or not said.get("ha_enabled"))
+
+
+def _ask(door: Door, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
+    headers = {"x-vault-token": token} if token else {}
+    answer = accepted(door.http.request(method, f"/v1/{path}", json=body, headers=headers))
+    return dict(answer.json()) if answer.content else {}

@@ -1,0 +1,173 @@
+"""Finds the administrator of a chart's ZITADEL, and creates the application and the test users with its token."""
+
+from __future__ import annotations
+
+import json
+import re
+import secrets
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+import httpx
+from joserfc import jwk, jwt
+
+from blinkchamber.clients import zitadel_setup
+from blinkchamber.own_chart import pods, stored_secrets
+from chaosblink.components.entry import CA
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.platform_file import Part
+from chaosblink.platforms.kubernetes import described, listing
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json
+from chaosblink.platforms.kubernetes.execution import output_of
+from chaosblink.platforms.kubernetes.listing import Member
+from chaosblink.products.identity.entry import BCRYPT_COST
+from chaosblink.products.identity.server import discovery
+from chaosblink.products.identity.trial import USERS_AT_ZITADEL
+from chaosblink.waiting import require
+
+ACCOUNT = "chaosblink-identity"
+"""The Secret with the test users."""
+TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID)
+"""The keys of that Secret with the token that can log in as anyone, and with its id."""
+USERS = USERS_AT_ZITADEL
+TOKEN_DAYS = 7
+STEP_S = 120.0
+TOKEN_FILES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
+"""The variables that name the file in which ZITADEL or its stand-in leaves the first administrator's token."""
+NO_ADMINISTRATOR = (
+    "ZITADEL's test users cannot be created, because no Secret in {namespace} has an administrator's token or key. "
+    "In ZITADEL's chart, set zitadel.configmapConfig.FirstInstance.Org.Machine to "
+    "{{Machine: {{Username: iam-admin, Name: Admin}}, MachineKey: {{Type: 1}}}} before the first installation; "
+    "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
+)
+_COST = re.compile(r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b")
+_DEFAULT_COST = "14"
+
+
+@dataclass(frozen=True, slots=True)
+class Administrator:
+    """A personal access token or a machine key, and where it was found."""
+
+    source: str
+    token: str = field(default="", repr=False)
+    key: Json = field(default_factory=dict, repr=False)
+
+
+def administrator(api: Api, part: Part) -> Administrator:
+    """Return the administrator of an entry's servers; PlatformError with the values to set if there is none."""
+    if found := next(_in_secrets(api, part.namespace), None) or next(_in_pods(api, part), None):
+        return found
+    raise PlatformError(NO_ADMINISTRATOR.format(namespace=part.namespace))
+
+
+def _in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
+    """Yield tokens, then keys. A token counts only if its Secret's name says `admin`: others may be for anything."""
+    listed = api.ask("list secrets", f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type=Opaque")["items"]
+    keys = {each["metadata"]["name"]: each.get("data") or {} for each in listed}
+    names = sorted(keys, key=lambda name: ("iam-admin" not in name, "admin" not in name, name))
+    for name in (each for each in names if "admin" in each and "pat" in keys[each]):
+        yield Administrator(f"the Secret {name}", api.secret(namespace, name)["pat"].decode().strip())
+    for name, file in ((each, file) for each in names for file in keys[each] if file.endswith(".json")):
+        with suppress(ValueError):
+            key = json.loads(api.secret(namespace, name)[file])
+            if isinstance(key, dict) and key.get("type") == "serviceaccount" and {"keyId", "key", "userId"} <= {*key}:
+                yield Administrator(f"the Secret {name}", key=key)
+
+
+def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
+    for server in described.members(api, part):
+        box = next(each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.box)
+        for file in (each.get("value") for each in box.get("env") or [] if each["name"] in TOKEN_FILES):
+            with suppress(PlatformError):
+                token = output_of(api, (server.namespace, server.instance.name, server.box), ["cat", str(file)])
+                yield Administrator(f"{file} in {server.instance.name}", token.strip())
+
+
+def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
+    """Create the application and the users, store their account, and return the entry's keys for it."""
+    server = require(lambda: _ready(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
+    assert server
+    issuer = part.written["issuer"]
+    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as door:
+        door.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
+        if not knows_issuer:
+            issuer = _own_issuer(door.http, issuer)
+        door.http.headers.update(_headers_for(issuer))
+        token = admin.token or require(
+            lambda: _token_for(admin.key, door.http, issuer), STEP_S, f"ZITADEL accepts the key in {admin.source}", 1.0
+        )
+        if (earlier := stored_secrets.read(api, part.namespace, ACCOUNT)).get(zitadel_setup.TOKEN_ID):
+            _revoke(door.http, earlier)  # once it is replaced, `disallow` could not find it
+        setup = zitadel_setup._guest_setup(door.http, token, STEP_S)
+        account = setup.run(*_users(api, part.namespace), zitadel_setup.in_days(TOKEN_DAYS))
+    account |= stored_secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
+    stored_secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
+    cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *pods.mounted(api, server)])
+    return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: cost}
+
+
+def _variables(server: Member) -> list[str]:
+    boxes = (server.pod or {})["spec"]["containers"]
+    return [f"{each['name']}={each.get('value')}" for box in boxes for each in box.get("env") or []]
+
+
+def bcrypt_cost(settings: list[str]) -> str:
+    """Return the cost of the password hash in the first of these variables and files that sets it."""
+    return next((found[1] for found in map(_COST.search, settings) if found), _DEFAULT_COST)
+
+
+def revoke(api: Api, part: Part, held: dict[str, str]) -> None:
+    """Revoke the token among the values of the Secret ACCOUNT. That needs no administrator."""
+    if not (server := _ready(api, part)):
+        raise PlatformError("no pod of ZITADEL is ready")
+    issuer = part.written["issuer"]
+    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as door:
+        door.http.headers.update(_headers_for(issuer))
+        _revoke(door.http, held)
+
+
+def _revoke(http: httpx.Client, held: dict[str, str]) -> None:
+    try:
+        zitadel_setup.revoke(http, *(held[key] for key in TOKEN_KEYS))
+    except zitadel_setup.Refused as refusal:
+        raise PlatformError(f"ZITADEL does not revoke its token: {refusal}") from None
+
+
+def _headers_for(issuer: str) -> dict[str, str]:
+    return {"host": urlsplit(issuer).netloc, "x-forwarded-proto": urlsplit(issuer).scheme}
+
+
+def _ready(api: Api, part: Part) -> Member | None:
+    return next((each for each in described.members(api, part) if each.pod and listing.ready(each.pod)), None)
+
+
+def _own_issuer(http: httpx.Client, guess: str) -> str:
+    """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
+    what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
+    return str(require(lambda: zitadel_setup._json(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
+
+
+def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
+    """Exchange a machine key for a token that opens ZITADEL's own API (RFC 7523)."""
+    now, user = int(time.time()), key["userId"]
+    claims = {"iss": user, "sub": user, "aud": issuer, "iat": now - 5, "exp": now + 300}
+    form = {
+        "grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer",
+        "scope": "openid urn:zitadel:iam:org:project:id:zitadel:aud",
+        "assertion": jwt.encode({"alg": "RS256", "kid": key["keyId"]}, claims, jwk.RSAKey.import_key(key["key"])),
+    }
+    return str(zitadel_setup._json(http.post("/oauth/v2/token", data=form))["access_token"])
+
+
+def _users(api: Api, namespace: str) -> tuple[list[str], str]:
+    """Return the users' names and their password. New ones are stored first, so that a second attempt continues."""
+    held = stored_secrets.read(api, namespace, ACCOUNT)
+    if not {"username", "password"} <= held.keys():
+        batch = secrets.token_hex(3)
+        names = "\n".join(f"chaosblink-{batch}-{number}@chaosblink.test" for number in range(USERS))
+        held = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}  # each kind of character
+        stored_secrets.store(api, namespace, ACCOUNT, held)
+    return held["username"].splitlines(), held["password"]

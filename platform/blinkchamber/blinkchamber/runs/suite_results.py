@@ -1,0 +1,92 @@
+"""Stores the suites' verdicts in a run's folder, and hands those of a cluster on to its next chaos run.
+
+In a cluster, the suites need other accounts than a run, so each has a command and a folder of its own.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import time
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from pathlib import Path
+
+import click
+
+from blinkchamber.cluster.target import state_of
+from chaosblink.judgement.deciding import circumstances
+from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
+from chaosblink.platforms import PlatformError
+from chaosblink.platforms.kubernetes.api import context_of
+from chaosblink.recording.recorded_run import RUN
+from chaosblink.signoff.signature import is_signed
+from chaosblink.system import text_files
+
+_FRESH_H = 2
+"""Hours for which a result may join a run. An older one may be about another release."""
+
+
+def stored(file: Path) -> list[Verdict]:
+    """Return the verdicts in a file; none if it does not exist."""
+    try:
+        return [Verdict(**entry) for entry in text_files.read_json(file)] if file.exists() else []
+    except TypeError:
+        raise PlatformError(f"{file} is no list of verdicts: remove it, or leave out --into") from None
+
+
+def store(folder: Path, verdicts: list[Verdict]) -> None:
+    """Add verdicts to those in a folder. An earlier failure stays, and a skipped test replaces nothing."""
+    judged = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
+    kept = [each for each in stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in judged]
+    for each in kept:
+        if each.verdict == "fail" and judged.get(each.promise) != "fail":
+            click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
+    taken = {each.promise for each in kept}
+    together = [*kept, *(each for each in verdicts if each.promise not in taken)]
+    text_files.write_text(
+        folder / CONFORMANCE, json.dumps([*map(asdict, together)], indent=1, ensure_ascii=False) + "\n"
+    )
+
+
+def store_absence(run: Path, command: str, why: str) -> None:
+    """Fail a run because it lacks the tests of this command."""
+    circumstances.fail(run, circumstances.Failure(f"{command}-included", f"The report includes {command}", why))
+
+
+def remember(name: str, command: str, folder: Path | None) -> None:
+    """Note the folder of a command's latest result on a cluster, or that there is none."""
+    link = _link(name, command)
+    link.unlink(missing_ok=True)
+    if folder:
+        link.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        link.symlink_to(folder.absolute())
+
+
+def latest(name: str, commands: Iterable[str]) -> dict[str, Path | None]:
+    """Return the folder of each command's latest result on a cluster; None without a fresh one."""
+    links = {command: _link(name, command) for command in commands}
+    return {command: link.readlink() if _is_fresh(link) else None for command, link in links.items()}
+
+
+def move_into(run: Path, results: Mapping[str, Path | None]) -> None:
+    """Add these results to a run, and remove their folders unless they are signed. A missing result fails the run."""
+    for command, folder in results.items():
+        if not folder or not (verdicts := stored(folder / CONFORMANCE)):
+            why = f"`chaosblink {command}` left no result on this cluster in the {_FRESH_H} hours before the run"
+            store_absence(run, command, why)
+            continue
+        store(run, verdicts)
+        for failure in circumstances.read(folder).failures:
+            circumstances.fail(run, failure)
+        shutil.copyfile(folder / RUN, run / f"{command}-{RUN}")
+        if not is_signed(folder):
+            shutil.rmtree(folder)
+
+
+def _link(name: str, command: str) -> Path:
+    return state_of(context_of(name)) / f"latest-{command}"
+
+
+def _is_fresh(link: Path) -> bool:
+    return link.exists() and time.time() - link.lstat().st_mtime < 3600 * _FRESH_H
