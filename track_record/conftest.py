@@ -58,7 +58,7 @@ def trial(request: pytest.FixtureRequest, tmp_path: Path, told: list[str]) -> It
         pytest.exit(f"track record: {error}", returncode=2)
     made = Trial(target, request.param == "bad", tmp_path)
     try:
-        with made.companions:
+        with made.children:
             yield made
         shutil.copytree(target.state / "logs", tmp_path / "logs")
     finally:

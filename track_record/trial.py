@@ -24,7 +24,7 @@ from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.redis.link import RedisRoute
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 90.0
@@ -45,7 +45,7 @@ class Trial:
 
     def __init__(self, target: LocalTarget, bad: bool, folder: Path) -> None:
         self.target, self.folder, self._bad = target, folder, bad
-        self.companions = ExitStack()
+        self.children = ExitStack()
         self.settings: dict[str, Any] = {}
         """The contents of round.json."""
         self.told: list[str] = []
@@ -115,7 +115,7 @@ class Trial:
 
     def _accompany(self, name: str, spec: Spec | ObserverSpec) -> None:
         command = [sys.executable, "-m", f"chaosblink.{name}", str(spec.write(self.folder / f"{name}.json"))]
-        self.companions.enter_context(Companion(name, command, self.folder / f"{name}.log"))
+        self.children.enter_context(ChildProcess(name, command, self.folder / f"{name}.log"))
 
     @contextmanager
     def fault(self, name: str, victim: Instance, **arguments: Any) -> Iterator[int]:
@@ -140,12 +140,12 @@ class Trial:
     def read_back(self) -> None:
         """Wait for the recovery, stop the writer, and record what every server holds."""
         self.until_redundant(self.settings["component"])
-        self.companions.close()
+        self.children.close()
         write_lines(self.folder / rounds.FINAL_READS, read_all(self._spec))
 
     def judge(self, promise_id: str) -> Finding:
         """Stop recording, and apply the checker and bound of a promise to the paths that were written."""
-        self.companions.close()
+        self.children.close()
         (self.folder / "round.json").write_text(json.dumps(self.settings))
         promise = {each.id: each for each in promises.load()}[promise_id]
         paths = {"paths": [*self.settings["paths"]]} if "paths" in promise.arguments else {}

@@ -21,7 +21,7 @@ ANSWER_S, SILENCE_S = 10.0, 0.05
 """Seconds to wait for the victim's answer to a client that should reach it, and to one that should not."""
 
 
-class NearbyNetwork:
+class LocalNetwork:
     """A `Network`. For RULES, the target needs `in_network`, `has_own_network` and `spared`."""
 
     def __init__(

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from chaosblink.faults import storage
 from chaosblink.faults.effect import FaultError, Victim, alive, pairs
-from chaosblink.faults.local_network import NearbyNetwork
+from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.faults.verbs import NO_FILES, Left, Span
@@ -31,12 +31,12 @@ RESTART_S = 20.0
 """A supervisor restarts a server within a second, but waits longer after repeated deaths (kubelet: 10 s, 20 s)."""
 
 
-class Nearby:
+class LocalVerbs:
     """`Servers` on this machine. All get a signal before any is looked at."""
 
     remedy = ""
     """What the user can do if a partition does not separate a victim from its peers."""
-    network = NearbyNetwork
+    network = LocalNetwork
 
     def __init__(self, target: Supervised, fault: ServerFault, victims: list[Victim]) -> None:
         self._target, self._fault, self._pairs = target, fault, pairs(target, victims)
@@ -134,7 +134,7 @@ class Nearby:
         frozen = {pid: tick for ticks in known for pid, tick in ticks.items() if processes.stopped(pid)}
         return partial(processes.send_to, frozen, signal.SIGCONT)
 
-    def _left(self, kind: Left, network: NearbyNetwork) -> list[str]:
+    def _left(self, kind: Left, network: LocalNetwork) -> list[str]:
         victim, instance = network.victim, network.instance
         if kind in (Left.PARTITION, Left.RULES):
             return network.left()

@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from chaosblink.faults.effect import Effect, Needs, Victim
-from chaosblink.faults.local_verbs import Nearby
+from chaosblink.faults.local_verbs import LocalVerbs
 
 if TYPE_CHECKING:
     from chaosblink.components.deployment import Deployment
@@ -33,7 +33,7 @@ class ServerFault:
     """Whether a run in a cluster calls `check_clients` when the agents have answered."""
     script = ""
     """Shell functions for the victim's network, or for its host."""
-    place: type[Nearby] = Nearby
+    place: type[LocalVerbs] = LocalVerbs
     """The verbs for processes on this machine; a driver may set a subclass."""
 
     def __init__(self, target: Any) -> None:
@@ -86,5 +86,5 @@ class ServerFault:
         """Let a kubelet restart victims that are held down, without waiting for it."""
         self._servers(victims).end_hold()
 
-    def _servers(self, victims: list[Victim]) -> Nearby:
+    def _servers(self, victims: list[Victim]) -> LocalVerbs:
         return self.place(self._target, self, victims)

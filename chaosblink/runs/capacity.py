@@ -20,7 +20,7 @@ from chaosblink.history import read_requests
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import rates, trial
 from chaosblink.runs.streams import STARTS_WITHIN
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, until
 
 AT_ONCE = (2, 8, 32, 128)
@@ -90,7 +90,7 @@ def _of_logins(target: Target, folder: Path, at_once: int) -> Step:
     log = folder / f"users-{at_once}.jsonl"
     command, environment = locust.headless(target, log, at_once, think_s=0)
     command += locust.in_processes(min(at_once // 8, locust.most_workers()))
-    with Companion("locust", command, folder / "locust.log", environment) as load:
+    with ChildProcess("locust", command, folder / "locust.log", environment) as load:
         try:
             until(lambda: load.ended or (log.exists() and log.stat().st_size), STARTS_WITHIN, "Locust gets an answer")
         except Timeout as timeout:

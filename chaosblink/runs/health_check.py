@@ -19,7 +19,7 @@ from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.runs.watch import Unwell
-from chaosblink.system.child_process import Companion, what_went_wrong
+from chaosblink.system.child_process import ChildProcess, what_went_wrong
 from chaosblink.waiting import Timeout, repeated, until
 
 Progress = Callable[[str], None]
@@ -40,7 +40,7 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
         yield
 
 
-def check_toolkit(toolkit: Companion) -> None:
+def check_toolkit(toolkit: ChildProcess) -> None:
     """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
     if toolkit.ended:
         reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition(NOTHING_DONE)[2]

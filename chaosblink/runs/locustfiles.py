@@ -17,7 +17,7 @@ from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes.names import GRANTED, WITHOUT_RULES
 from chaosblink.runs.streams import LOCUSTFILE
 from chaosblink.system import text_files
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.text_files import FileError
 
 TAKEN = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
@@ -98,7 +98,7 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
     """Run the locustfile as a run would; return a line if it is unusable, and print what the user should know."""
     with tempfile.TemporaryDirectory() as folder:
         result, log = Path(folder, "seen.json"), Path(folder, "log")
-        with Companion("your locustfile", locust.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
+        with ChildProcess("your locustfile", locust.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
             try:
                 load.wait(ENDS_WITHIN_S)
             except subprocess.TimeoutExpired:

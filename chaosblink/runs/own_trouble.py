@@ -13,7 +13,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
 from chaosblink.recording.round_facts import Trouble
 from chaosblink.system import text_files
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, repeated, until
 
 ROOM_WITHIN_S = 30.0
@@ -30,12 +30,12 @@ class Lookout:
 
     def __init__(self, run: Path) -> None:
         self._run = run
-        self._recorders: dict[Companion, tuple[str, ...]] = {}
+        self._recorders: dict[ChildProcess, tuple[str, ...]] = {}
         self._sound_at = time.monotonic_ns()
         self._disk_was_full = False
         self._found: Trouble | None = None
 
-    def add(self, recorder: Companion, *files: str) -> Companion:
+    def add(self, recorder: ChildProcess, *files: str) -> ChildProcess:
         """Watch a recorder that writes these files of a round, and return it."""
         self._recorders[recorder] = files
         return recorder

@@ -60,7 +60,7 @@ from chaosblink.runs.own_trouble import Lookout, OwnTrouble, remove_torn_lines, 
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Unwell
-from chaosblink.system.child_process import Companion, what_went_wrong
+from chaosblink.system.child_process import ChildProcess, what_went_wrong
 from chaosblink.waiting import Timeout, until
 
 GO_FILE = "go"
@@ -253,7 +253,7 @@ class RoundUnderWay:
         with suppress(Timeout):
             until(lambda: all(each.redundant()[0] for each in servers), self._settles_within, "all is redundant", 1)
 
-    def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
+    def _prepare(self, writers: ChildProcess, toolkit: ChildProcess, weakened: bool) -> None:
         """Read the live settings, and wait until the platform is steady and every client is in normal service."""
         self._facts |= {"bounds": self._bounds(), "waits": self._waits()}
         if why := self._logins.open_sessions():
@@ -271,7 +271,7 @@ class RoundUnderWay:
         threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
         self._lookout.check()
 
-    def _inject(self, toolkit: Companion) -> dict[str, int]:
+    def _inject(self, toolkit: ChildProcess) -> dict[str, int]:
         """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
         within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
         timeline = Tail(self._folder / "timeline.jsonl")
@@ -344,11 +344,11 @@ class RoundUnderWay:
         self._facts |= round_end.outcome(self._folder, self._experiment.component, self._fault()["bitten"])
         self._was_read = True
 
-    def _writers(self) -> Companion:
+    def _writers(self) -> ChildProcess:
         spec = replace(self.told, instances=[*self.told.instances, *self._aliases()])
         command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(self._folder / "workload.json"))]
         self._streams.watch.expect(self._facts["paths"], self._folder / "history.jsonl")
-        return self._lookout.add(Companion("writers", command, self._logs / "writers.log"), HISTORY)
+        return self._lookout.add(ChildProcess("writers", command, self._logs / "writers.log"), HISTORY)
 
     def _aliases(self) -> list[Instance]:
         try:
@@ -356,7 +356,7 @@ class RoundUnderWay:
         except Exception as error:  # client libraries raise their own types
             raise PlatformError(f"the servers' other addresses are unknown: {one_line(error)}") from None
 
-    def _toolkit(self, weakened: bool) -> Companion:
+    def _toolkit(self, weakened: bool) -> ChildProcess:
         """Start the Chaos Toolkit before the baseline, because its imports take seconds of CPU.
 
         Our control delays the method until the go file exists. The checkers judge a deviation from the steady state.
@@ -375,7 +375,9 @@ class RoundUnderWay:
         command += ["--log-file", str(self._logs / "chaostoolkit.log"), "run"]
         command += ["--journal-path", str(self._folder / "journal.json")]
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
-        return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment, may_exit=True)
+        return ChildProcess(
+            "chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment, may_exit=True
+        )
 
     def _watched_longer(self) -> bool:
         """Go on while rare failures may still be coming, and return whether there was such a doubt."""
@@ -397,7 +399,7 @@ class RoundUnderWay:
     def _note_states(self, under_fault: bool) -> None:
         self._mark(STATES, under_fault=under_fault, **evidence.states(self._target))
 
-    def _until_succeeded(self, writers: Companion, paths: list[PathSpec]) -> None:
+    def _until_succeeded(self, writers: ChildProcess, paths: list[PathSpec]) -> None:
         """Wait for the first successes on these paths; Unwell if they do not come."""
 
         def lacking() -> list[str]:

@@ -36,7 +36,7 @@ from chaosblink.runs.headroom import Headroom
 from chaosblink.runs.own_trouble import Lookout, with_room
 from chaosblink.runs.rates import HALF, Rates, of_run
 from chaosblink.runs.watch import Unwell, Watch
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import Timeout, until
 
@@ -75,10 +75,10 @@ class Interlude:
     """The login prober of the last experiment, which goes on until the next experiment's has started."""
 
     def __init__(self) -> None:
-        self._prober: Companion | None = None
+        self._prober: ChildProcess | None = None
         self._history, self._since = Path(), 0
 
-    def begin(self, prober: Companion, history: Path, since: int) -> None:
+    def begin(self, prober: ChildProcess, history: Path, since: int) -> None:
         """Take over a running prober. Its logins from `since` on (ns) go to the next experiment."""
         self._prober, self._history, self._since = prober, history, since
 
@@ -115,7 +115,7 @@ class Streams:
         self._interlude = interlude
         earlier = len(list((run / experiment.name).glob("streams-*")))
         self._folder = run / experiment.name / f"streams-{earlier + 1}"
-        self._clients: list[Companion] = []
+        self._clients: list[ChildProcess] = []
         self._headroom = Headroom(self._folder / "timeline.jsonl")
         self._spans: dict[Path, Span] = {}
         self._spoilt: Path | None = None
@@ -124,7 +124,7 @@ class Streams:
         """The last round's watch, if that round ended in normal service."""
         self._between: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
-        self._logins: Companion | None = None
+        self._logins: ChildProcess | None = None
         self._stock_file = Tail(self._folder / APPLICATIONS, from_start=True)
         self._stock: list[Operation] = []
         self._earlier_ids: set[str] = set()
@@ -172,7 +172,7 @@ class Streams:
         slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
         return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
 
-    def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> list[str]:
+    def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = bool) -> list[str]:
         """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
 
         Raise Unwell if service does not become normal, and PlatformError if a client has died. Return any other
@@ -272,9 +272,9 @@ class Streams:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
 
         def start(name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> None:
-            first_line(started.enter_context(Companion(name, command, self._folder / f"{name}.log", env)), output)
+            first_line(started.enter_context(ChildProcess(name, command, self._folder / f"{name}.log", env)), output)
 
-        def first_line(client: Companion, output: str) -> None:
+        def first_line(client: ChildProcess, output: str) -> None:
             # The login prober shares the history with the writers, but has no part in its writes.
             self._clients.append(self.lookout.add(client, *([] if client is self._logins else [output])))
             file = self._folder / output
@@ -296,7 +296,9 @@ class Streams:
         assert self.told is not None
         spec_file = str(self.told.write(self._folder / "logins.json"))
         if self.with_logins:
-            self._logins = Companion("logins", [*python, "chaosblink.clients", spec_file], self._folder / "logins.log")
+            self._logins = ChildProcess(
+                "logins", [*python, "chaosblink.clients", spec_file], self._folder / "logins.log"
+            )
             started.callback(self._stop_logins)
             first_line(self._logins, "history.jsonl")
             self._between = self._interlude.end() if self._interlude else []

@@ -47,7 +47,7 @@ def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Pop
         )
 
 
-class Companion:
+class ChildProcess:
     """A child in its own session, so that Ctrl-C reaches only the run, which then ends its companions in order.
 
     The kernel ends the child when the run dies (PR_SET_PDEATHSIG), and its standard input closes then too.
@@ -69,7 +69,7 @@ class Companion:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def __enter__(self) -> Companion:
+    def __enter__(self) -> ChildProcess:
         return self
 
     def __exit__(self, *_error: object) -> None:

@@ -26,7 +26,7 @@ from blinkchamber.locations import CHART
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, cut
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.clients.no_standby import direct, no_standby
@@ -180,7 +180,7 @@ def test_killed_writers_leave_no_waiting_session_behind_pgpool(pgpool, postgresq
     spec = Spec("pgpool", str(tmp_path), paths, [server]).using(PostgresqlRoute(HERE, pgpool.port, str(password_file)))
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(tmp_path / "spec.json"))]
     waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-    with Companion("writers", command, tmp_path / "log") as writers, direct(postgresql) as administrator:
+    with ChildProcess("writers", command, tmp_path / "log") as writers, direct(postgresql) as administrator:
         until(lambda: writers.succeeded(paths[0].path), within=90, what="the writers work")
         with no_standby(postgresql):
             until(lambda: administrator.execute(waiting).fetchone()[0], within=20, what="commits wait", every=0.05)

@@ -35,8 +35,8 @@ PATHS = [
 A_RUN = """
 import sys, time
 from pathlib import Path
-from chaosblink.system.child_process import Companion
-clients = Companion("writers", [sys.executable, "-m", "chaosblink.clients", sys.argv[1]], Path(sys.argv[2]))
+from chaosblink.system.child_process import ChildProcess
+clients = ChildProcess("writers", [sys.executable, "-m", "chaosblink.clients", sys.argv[1]], Path(sys.argv[2]))
 time.sleep(600)
 """
 

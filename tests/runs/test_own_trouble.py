@@ -15,7 +15,7 @@ from chaosblink.runs import round as rounds
 from chaosblink.runs.false_start import FalseStart
 from chaosblink.runs.own_trouble import Lookout, OwnTrouble
 from chaosblink.system import text_files
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
 FULL = OSError(errno.ENOSPC, "No space left on device")
@@ -32,7 +32,7 @@ FULL = OSError(errno.ENOSPC, "No space left on device")
 )
 def test_a_recorder_that_dies_is_named(tmp_path: Path, script: str, may_exit: bool, said: str) -> None:
     lookout = Lookout(tmp_path)
-    with lookout.add(Companion("locust", ["sh", "-c", script], tmp_path / "log", may_exit=may_exit), "logins.jsonl"):
+    with lookout.add(ChildProcess("locust", ["sh", "-c", script], tmp_path / "log", may_exit=may_exit), "logins.jsonl"):
         trouble = until(lookout.look, 10, "it dies")
     assert trouble
     assert (trouble["why"][: len(said)], trouble["damaged"]) == (said, ["logins.jsonl"])
@@ -40,8 +40,8 @@ def test_a_recorder_that_dies_is_named(tmp_path: Path, script: str, may_exit: bo
 
 def test_an_expected_end_is_no_trouble(tmp_path: Path) -> None:
     lookout = Lookout(tmp_path)
-    lookout.add(Companion("toolkit", ["false"], tmp_path / "log", may_exit=True)).wait(10)
-    lookout.add(Companion("writers", ["sleep", "60"], tmp_path / "log")).stop()
+    lookout.add(ChildProcess("toolkit", ["false"], tmp_path / "log", may_exit=True)).wait(10)
+    lookout.add(ChildProcess("writers", ["sleep", "60"], tmp_path / "log")).stop()
     assert lookout.look() is None
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from chaosblink.experiments import experiment
 from chaosblink.runs import round
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 
 SECRET = "correct-horse-battery"
 NOTIFY = """
@@ -52,7 +52,7 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     folder = tmp_path / "round"
     folder.mkdir()
     started: list[tuple[list[str], dict[str, str]]] = []
-    monkeypatch.setattr(round, "Companion", lambda _name, command, _log, env, **_: started.append((command, env)))
+    monkeypatch.setattr(round, "ChildProcess", lambda _name, command, _log, env, **_: started.append((command, env)))
     under_way: Any = object.__new__(round.RoundUnderWay)
     under_way._folder = under_way._logs = folder
     under_way._go = folder / "go"
@@ -73,6 +73,6 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
 
 
 def test_whatever_a_step_prints_reaches_the_log(tmp_path: Path) -> None:
-    with Companion("step", ["printf", "{'a': 1}\\nnext\\n"], tmp_path / "log") as step:
+    with ChildProcess("step", ["printf", "{'a': 1}\\nnext\\n"], tmp_path / "log") as step:
         step.wait(30)
     assert (tmp_path / "log").read_text() == "{'a': 1}\nnext\n"

@@ -7,8 +7,8 @@ from typing import Any, cast
 
 from chaosblink import faults
 from chaosblink.faults.effect import Fault
-from chaosblink.faults.local_network import NearbyNetwork
-from chaosblink.faults.local_verbs import DEATH_S, Nearby
+from chaosblink.faults.local_network import LocalNetwork
+from chaosblink.faults.local_verbs import DEATH_S, LocalVerbs
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Left
 from chaosblink.injection.agent.node import Node
@@ -27,7 +27,7 @@ class NodeDriver(faults.Driver):
         return fault
 
 
-class _InPods(Nearby):
+class _InPods(LocalVerbs):
     """A pod's network outlives its server, and so does a partition."""
 
     remedy = "; a partition spares the addresses of the victim's node, so move the victim to another node"
@@ -49,7 +49,7 @@ class _InPods(Nearby):
             until(partial(self._is_empty, instance), DEATH_S, f"no process of {instance.name} runs", every=0.01)
             evidence["held_down"] = True
 
-    def _left(self, kind: Left, network: NearbyNetwork) -> list[str]:
+    def _left(self, kind: Left, network: LocalNetwork) -> list[str]:
         if kind is Left.DEAD and self._fault.stays_down and cast(Node, self._target).is_held(network.instance):
             return [f"{network.instance.name} is held down"]
         return super()._left(kind, network)

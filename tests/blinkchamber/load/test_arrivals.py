@@ -17,7 +17,7 @@ import pytest
 
 from chaosblink.clients import locust
 from chaosblink.history import ARRIVALS, Arrival, read_arrivals, read_events
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.servers.provider import serving
 
@@ -27,8 +27,8 @@ ISSUER = "http://id.shop.test"
 class Scene:
     """A provider that answers, refuses or hangs, and the people who arrive there. A login has three requests."""
 
-    load: Companion
-    workers: list[Companion]
+    load: ChildProcess
+    workers: list[ChildProcess]
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.status, self.answers = folder, 200, threading.Event()
@@ -73,9 +73,9 @@ def arriving(folder: Path, *options: str, workers: Sequence[list[str]] = ()) -> 
         command += [f"--host=http://127.0.0.1:{port}", f"--logins={folder}/logins.jsonl", "--rate=30", "-t300"]
         told = {"LOGIN_ISSUER": ISSUER, "LOGIN_ACCOUNT_FILE": str(account)}
         scene.workers = [
-            started.enter_context(Companion("worker", command[:4] + each, folder / "log", told)) for each in workers
+            started.enter_context(ChildProcess("worker", command[:4] + each, folder / "log", told)) for each in workers
         ]
-        with Companion("locust", [*command, *options], folder / "log", told) as scene.load:
+        with ChildProcess("locust", [*command, *options], folder / "log", told) as scene.load:
             try:
                 scene.people(lambda each: each.outcome == "in", 3)
                 yield scene

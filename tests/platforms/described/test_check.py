@@ -24,7 +24,7 @@ from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
 from chaosblink.runs import from_file, scratch
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.checked import cache as cache
@@ -189,9 +189,11 @@ def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, or
     patient = workload.patient_paths(workload.clients(target, "run", tmp_path, []), focus)
     told = workload.clients(target, "run", tmp_path, focus + patient)
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
-    with Companion("clients", command, tmp_path / "log") as writers:
+    with ChildProcess("clients", command, tmp_path / "log") as writers:
         until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")
-    with Companion("stock", [*command[:2], "chaosblink.clients.applications", command[3]], tmp_path / "log") as stock:
+    with ChildProcess(
+        "stock", [*command[:2], "chaosblink.clients.applications", command[3]], tmp_path / "log"
+    ) as stock:
         until(lambda: all(map(stock.succeeded, applications.clients_of(told))), 90, "the stock clients work")
     acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
     assert scratch.remove(target, [told]) == []

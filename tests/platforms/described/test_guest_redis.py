@@ -17,7 +17,7 @@ from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import evidence, from_file, ledger, scratch
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.described.checked import FOLLOWER, LEADER, start
@@ -142,7 +142,7 @@ def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, e
     told, name = workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), key("run", PATHS[0].path)
     stores.of(told, "redis-1").watch_policy()
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
-    with Companion("clients", command, tmp_path / "log"):
+    with ChildProcess("clients", command, tmp_path / "log"):
         until(lambda: master.llen(name) > 5, 90, "the writer works")
         if evicted:
             master.config_set("maxmemory", 1)

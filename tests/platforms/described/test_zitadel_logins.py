@@ -16,7 +16,7 @@ from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.products.identity import login, login_forms, openid, trial
 from chaosblink.products.identity.route import OpenIdRoute
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.kubernetes.fake_api import CONTEXT
 from tests.support.servers.provider import serving
@@ -155,7 +155,7 @@ def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
         command = [sys.executable, str(SCRIPT.with_name("alone.py")), "-f", str(SCRIPT), "--headless"]
         command += ["--host", f"http://127.0.0.1:{port}", "--think-s", "60", "--logins", str(log)]
         env = {"LOGIN_ISSUER": "https://id.shop.test", "LOGIN_ACCOUNT_FILE": str(tmp_path / "account")}
-        with Companion("locust", command, tmp_path / "log", env) as locust:
+        with ChildProcess("locust", command, tmp_path / "log", env) as locust:
             until(lambda: locust.ended or (log.exists() and re.search("logout|false", log.read_text())), 120, "it ends")
     steps = {each["step"]: each["ok"] for each in read_requests(log)}
     assert all(steps.values())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
 WITHIN = 60
@@ -14,7 +14,7 @@ WITHIN = 60
 def writers(spec):
     folder = Path(spec.folder)
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "spec.json"))]
-    return Companion("writers", command, folder / "log")
+    return ChildProcess("writers", command, folder / "log")
 
 
 def succeed(clients, paths):

@@ -19,7 +19,7 @@ from chaosblink.clients.workload import LOGIN_DEADLINE
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
 LEADERS = ("postgresql/primary", "redis/master@1")
@@ -71,7 +71,7 @@ def soak_clients(
     random.Random(seed).shuffle(kills)
     spec = workload.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "workload.json"))]
-    with target.hold(), Companion("clients", command, folder / "clients.log") as clients:
+    with target.hold(), ChildProcess("clients", command, folder / "clients.log") as clients:
 
         def sent() -> int:
             return clients.succeeded(path) // chosen.operations

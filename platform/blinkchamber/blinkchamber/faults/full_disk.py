@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from chaosblink.faults import storage
 from chaosblink.faults.disks import WRITES, NoSpace
-from chaosblink.faults.local_verbs import Nearby
+from chaosblink.faults.local_verbs import LocalVerbs
 from chaosblink.platforms import Instance
 
 
-class _InDataFolders(Nearby):
+class _InDataFolders(LocalVerbs):
     def _plan_full_disk(self, instance: Instance) -> list[str]:
         if storage.of_product(instance.component):
             return super()._plan_full_disk(instance)

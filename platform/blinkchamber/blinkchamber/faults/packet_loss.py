@@ -7,13 +7,13 @@ from functools import partial
 
 from blinkchamber.local import network
 from chaosblink.faults import links
-from chaosblink.faults.local_network import NearbyNetwork
-from chaosblink.faults.local_verbs import Nearby
+from chaosblink.faults.local_network import LocalNetwork
+from chaosblink.faults.local_verbs import LocalVerbs
 from chaosblink.faults.verbs import Span
 from chaosblink.platforms.hosts import rules
 
 
-class _BridgePort(NearbyNetwork):
+class _BridgePort(LocalNetwork):
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
         self._lose = partial(network.lose, self._target.layout, self.instance, percent)
 
@@ -32,7 +32,7 @@ class _BridgePort(NearbyNetwork):
         return network.dropped(self._target.layout, self.instance, network.LOSS)
 
 
-class _OnTheBridge(Nearby):
+class _OnTheBridge(LocalVerbs):
     network = _BridgePort
 
 

@@ -20,7 +20,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import rates
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.waiting import until
 
@@ -64,7 +64,7 @@ def serve(api: Api, target: Target, run: str) -> None:
     """Be a worker of each master that this Job starts, one for every experiment, until the Job ends."""
     while address := _next_master(api, run):
         command = locust.alone(target, "--worker", "--master-host", address, "--loglevel", "WARNING")
-        with Companion("locust", command, Path(tempfile.gettempdir(), "locust.log"), locust.environment(target)):
+        with ChildProcess("locust", command, Path(tempfile.gettempdir(), "locust.log"), locust.environment(target)):
             until(lambda: not _listens(address), math.inf, "the master has ended", every=LOOK_EVERY_S)
 
 

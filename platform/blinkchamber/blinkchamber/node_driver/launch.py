@@ -15,7 +15,7 @@ from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.state import state_root
 from chaosblink.waiting import Timeout, until
 
@@ -42,7 +42,7 @@ def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
         return
     _check_port(address)
     log = state_of(engine.cluster) / "driver.log"
-    serving = Companion("node driver", [sys.executable, "-P", "-m", "blinkchamber.node_driver", context], log)
+    serving = ChildProcess("node driver", [sys.executable, "-P", "-m", "blinkchamber.node_driver", context], log)
     try:
         _until_ready(serving, address)
         yield address
@@ -89,7 +89,7 @@ def _check_port(address: str) -> None:
             ) from None
 
 
-def _until_ready(serving: Companion, address: str) -> None:
+def _until_ready(serving: ChildProcess, address: str) -> None:
     def listens() -> bool:
         with contextlib.closing(socket.create_connection((address, PORT), timeout=1)):
             return True

@@ -17,7 +17,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
 from chaosblink.history import EDGE_REDIS, METRICS, write_lines
 from chaosblink.instances import Services
-from chaosblink.system.child_process import Companion
+from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
 MOVER = "blinkchamber.cluster.move_to_worker"
@@ -89,7 +89,7 @@ class PlatformExtras(Extras):
         return bool(moves)
 
     def _move(self, command: list[str], log: Path) -> None:
-        with Companion("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": self.target.name}) as move:
+        with ChildProcess("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": self.target.name}) as move:
             until(lambda: move.ended, MOVED_WITHIN_S, "the victims are on workers", every=0.2)
             if move.wait(ENDED_WITHIN_S):
                 move.check()
