@@ -59,7 +59,7 @@ combine() {
   mkdir -p reports
   chaosblink combine "${runs[@]}" "${names[@]/#/--expect=}" "${options[@]}" || status=$?
   [[ -z ${GITHUB_STEP_SUMMARY:-} ]] || cat reports/runs/*-combined/summary.md >>"$GITHUB_STEP_SUMMARY" || true
-  python -m defects.false_alarms "$2" || ((status)) || status=1
+  python -m selftest.defects.false_alarms "$2" || ((status)) || status=1
   return "$status"
 }
 

@@ -28,7 +28,7 @@ PLAN, RESULT = "night.json", "result.json"
 """In a night's folder, and in that of each part that has ended."""
 REPORT = "report"
 """The folder of a part's combined run."""
-_CODE = ("chaosblink", "defects", "experiments", "loadtests", "nightly", "platform", "suites", "tests", "track_record")
+_CODE = ("chaosblink", "experiments", "loadtests", "nightly", "platform", "selftest", "suites", "tests")
 """The folders in which a new file changes what a night tests."""
 
 

@@ -196,7 +196,10 @@ _PARTS = (
         "track-record",
         SUITE,
         "Known failures of real servers are reproduced",
-        ("scripts/install-packages.sh patroni python3-etcd etcd-server", f"{_NO_SKIPS}track_record make track-record"),
+        (
+            "scripts/install-packages.sh patroni python3-etcd etcd-server",
+            f"{_NO_SKIPS}selftest/track_record make track-record",
+        ),
         needs=("root", "mongod"),
     ),
     Part("test-long", SUITE, "The long tests", (f"{_WITH_PRODUCTS} make test-long",), needs=_ROOT),

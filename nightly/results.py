@@ -203,7 +203,7 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
     if f"/{Rule.NOTHING_IS_WORSE}" in outcome.failing:
         result.said.append(f"If that is deliberate, replace the baseline in reports/{baselines.fixed(part.name).name}.")
     if part.has_conformance(night.size):
-        steps.call([sys.executable, "-m", "defects.false_alarms", *runs], log, _COMBINED_WITHIN_S)
+        steps.call([sys.executable, "-m", "selftest.defects.false_alarms", *runs], log, _COMBINED_WITHIN_S)
 
 
 def _options(night: Night, part: Experiments) -> list[str]:

@@ -15,12 +15,10 @@ TYPED = [
     ".ci/shards.py",
     "chaosblink",
     "conftest.py",
-    "defects",
     "docs/reference/generate.py",
     "examples/etcd",
     "examples/mongodb",
     "loadtests",
-    "measurements",
     "nightly",
     "platform/blinkchamber/blinkchamber",
     "platform/identity/zitadel_standin",
@@ -32,14 +30,14 @@ TYPED = [
     "platform/chart/files/volume",
     "platform/upstream/bitnami/measure.py",
     "pytest-chaosblink/pytest_chaosblink",
+    "selftest",
     "suites/plugin.py",
-    "track_record",
 ]
 
 
 def shell_scripts() -> list[str]:
     """Files in the folders with scripts that end in .sh, or whose first line names a shell."""
-    folders = (".ci", "chaosblink/platforms", "examples", "measurements", "scripts", "platform")
+    folders = (".ci", "chaosblink/platforms", "examples", "scripts", "selftest", "platform")
     files = [path for folder in folders for path in (ROOT / folder).rglob("*") if path.is_file()]
     return [str(path.relative_to(ROOT)) for path in sorted(files) if path.suffix == ".sh" or is_shell(path)]
 

@@ -10,7 +10,9 @@ import pytest
 ROOT = Path(__file__).parents[2]
 MANUAL = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(ROOT.glob("docs/**/*.md"))]
 PAGES = [*MANUAL, *sorted(ROOT.glob("platform/*/README.md"))]
-PAGES += [ROOT / folder / "README.md" for folder in ("defects", "experiments", "platform", "track_record")]
+PAGES += [
+    ROOT / folder / "README.md" for folder in ("experiments", "platform", "selftest/defects", "selftest/track_record")
+]
 MOST_WORDS_IN_A_PARAGRAPH = 80
 MOST_WORDS_IN_THE_README = 900
 

@@ -162,7 +162,7 @@ def test_sudo_names_the_variables_of_its_job() -> None:
         ("your-platform", "tests/platforms/described/test_cloudnativepg_on_kind.py"),
         ("test", "tests/clients/test_pgpool.py"),
         ("test-long", "tests/report/test_in_a_browser.py"),
-        ("track-record", "track_record/test_dovecot.py"),
+        ("track-record", "selftest/track_record/test_dovecot.py"),
     ],
 )
 def test_a_job_may_not_skip_the_tests_of_its_products(job: str, needs_a_product: str) -> None:

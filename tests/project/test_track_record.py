@@ -9,7 +9,7 @@ from chaosblink.system.locations import ROOT
 def test_every_text_that_an_entry_replaces_is_in_the_chart():
     replaced = [
         [ast.literal_eval(argument) for argument in node.args[:2]]
-        for module in (ROOT / "track_record").glob("test_*.py")
+        for module in (ROOT / "selftest/track_record").glob("test_*.py")
         for node in ast.walk(ast.parse(module.read_text()))
         if isinstance(node, ast.Call) and ast.unparse(node.func) == "trial.misconfigure"
     ]

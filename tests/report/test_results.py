@@ -1,4 +1,4 @@
-"""`python -m measurements.results` writes its tables from all runs, and touches nothing else on the page."""
+"""`python -m selftest.measurements.results` writes its tables from all runs, and touches nothing else on the page."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import shutil
 import pytest
 from click.testing import CliRunner
 
-from measurements import results
+from selftest.measurements import results
 from tests.support.synthetic_evidence import build
 
 PAGE = "".join(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from measurements import compare
+from selftest.measurements import compare
 
 
 def test_it_runs_the_side_without_a_folder_and_says_what_was_not_measured(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ TESTS = Path(__file__).resolve().parents[1]
 ROOT = TESTS.parent
 OTHER_PARTS = {
     *("blinkchamber", "eventrelay", "videoapp", "zitadel_standin"),
-    *("defects", "measurements", "nightly", "suites", "track_record"),
+    *("nightly", "selftest", "suites"),
 }
 
 

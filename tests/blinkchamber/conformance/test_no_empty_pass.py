@@ -31,7 +31,7 @@ def test_both_ways_out_are_found_but_not_the_return_of_a_helper() -> None:
     assert found_in("\n".join(lines)) == [2, 4]
 
 
-@pytest.mark.parametrize("folder", ["suites", "track_record"])
+@pytest.mark.parametrize("folder", ["suites", "selftest/track_record"])
 def test_no_test_of_the_platform_has_a_way_out(folder: str) -> None:
     found = {str(file): found_in(file.read_text()) for file in (ROOT / folder).rglob("test_*.py")}
     assert found

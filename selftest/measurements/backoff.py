@@ -1,4 +1,7 @@
-"""Compares clients that retry at once with clients that back off, in a switchover: `python -m measurements.backoff`."""
+"""Compares clients that retry at once with clients that back off, in a switchover.
+
+python -m selftest.measurements.backoff
+"""
 
 from __future__ import annotations
 

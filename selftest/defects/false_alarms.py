@@ -17,7 +17,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
 from chaosblink.recording.recorded_run import RUN, SHARDS, Run, read_run
 from chaosblink.system.locations import RUNS
-from defects.planting import PLANTED
+from selftest.defects.planting import PLANTED
 
 CONFIDENCE = 0.95
 

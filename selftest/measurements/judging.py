@@ -1,4 +1,7 @@
-"""Measures how the time and memory for judging a run grow with its load: `python -m measurements.judging RUN`."""
+"""Measures how the time and memory for judging a run grow with its load.
+
+python -m selftest.measurements.judging RUN
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Writes the default run's tables in docs/results.md: `python -m measurements.results FOLDER...`."""
+"""Writes the default run's tables in docs/results.md: `python -m selftest.measurements.results FOLDER...`."""
 
 from __future__ import annotations
 

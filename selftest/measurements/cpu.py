@@ -1,4 +1,7 @@
-"""Measures each component's CPU on an idle platform and before a round's fault: `python -m measurements.cpu`."""
+"""Measures each component's CPU on an idle platform and before a round's fault.
+
+python -m selftest.measurements.cpu
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Measures the memory of `chaosblink watch`, and extrapolates it to an hour.
 
-python -m measurements.watching --platform FILE
+python -m selftest.measurements.watching --platform FILE
 """
 
 from __future__ import annotations

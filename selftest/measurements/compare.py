@@ -1,4 +1,4 @@
-"""Compares this checkout's speed with an earlier commit's: `python -m measurements.compare`."""
+"""Compares this checkout's speed with an earlier commit's: `python -m selftest.measurements.compare`."""
 
 from __future__ import annotations
 

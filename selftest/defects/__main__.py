@@ -18,7 +18,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.verdicts import TIMING_REPEATS
 from chaosblink.system.locations import ROOT
 from chaosblink.system.ownership import give_back_at_exit
-from defects import catalog, planting
+from selftest.defects import catalog, planting
 
 
 @click.command()

@@ -14,7 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.system import scalars, yaml_files
 from chaosblink.system.locations import ROOT
 
-FOLDER = ROOT / "defects"
+FOLDER = ROOT / "selftest/defects"
 Text = Annotated[str, msgspec.Meta(min_length=1)]
 
 
@@ -27,7 +27,7 @@ class Patch(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What is wrong, and how the suite must notice; defects/README.md explains each key."""
+    """What is wrong, and how the suite must notice; selftest/defects/README.md explains each key."""
 
     title: Text
     breaks: Text
@@ -81,7 +81,9 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
             found[name] = msgspec.convert(_typed(scalars.as_written(content)), Defect)
             patched(found[name].patches)
         except (msgspec.MsgspecError, OSError, ValueError, re.error) as error:
-            raise PlatformError(f"{files[name]}: {' '.join(str(error).split())}; see defects/README.md") from None
+            raise PlatformError(
+                f"{files[name]}: {' '.join(str(error).split())}; see selftest/defects/README.md"
+            ) from None
     return found
 
 

@@ -25,7 +25,7 @@ from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.locations import ROOT
 from chaosblink.system.ownership import usual_umask
 from chaosblink.system.version import commit
-from defects.catalog import Defect, Patch, patched
+from selftest.defects.catalog import Defect, Patch, patched
 
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")
 FILES = ("conftest.py", "pyproject.toml")

@@ -16,9 +16,9 @@ from blinkchamber.local import bring_up
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.system.interrupts import undisturbed
+from selftest.track_record.trial import Trial
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
-from track_record.trial import Trial
 
 SMALL = (
     *(f"{part}.enabled=false" for part in ("monitoring", "backup", "mail", "storage", "certificates")),

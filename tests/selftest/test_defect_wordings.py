@@ -11,7 +11,7 @@ import pytest
 
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.system.locations import ROOT
-from defects import catalog
+from selftest.defects import catalog
 from tests.support.recordings.gold import PROMISES, _finding
 from tests.support.recordings.gold import gold as gold
 from tests.support.synthetic_breakage import BREAKAGES, Recording
@@ -47,7 +47,7 @@ def stale(pattern: str, messages: str) -> list[str]:
 
 def test_every_expected_phrase_is_in_the_source(messages: str) -> None:
     found = {name: stale(defect.because, messages) for name, defect in catalog.load().items() if not defect.test}
-    assert {name: phrases for name, phrases in found.items() if phrases} == {}, "update `because` in defects/"
+    assert {name: phrases for name, phrases in found.items() if phrases} == {}, "update `because` in selftest/defects/"
 
 
 def test_a_reworded_message_is_noticed() -> None:

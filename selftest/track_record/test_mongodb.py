@@ -21,7 +21,7 @@ from chaosblink.history import PATIENT, read_operations
 from chaosblink.judgement.checkers.rounds import HISTORY
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.waiting import until
-from track_record.trial import WITHIN_S
+from selftest.track_record.trial import WITHIN_S
 
 pytestmark = pytest.mark.skipif(not shutil.which("mongod"), reason="needs mongod, such as conda-forge's")
 NAMES = ("m1", "m2", "m3")

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs a command while another program saturates every core for 20 s of every 60 s: `measurements/busy.sh make chaos`.
+# Runs a command while another program saturates every core for 20 s of every 60 s: `selftest/measurements/busy.sh make chaos`.
 set -euo pipefail
-(($#)) || { echo "usage: measurements/busy.sh COMMAND..." >&2 && exit 2; }
+(($#)) || { echo "usage: selftest/measurements/busy.sh COMMAND..." >&2 && exit 2; }
 
 # Each loop has its own session, as another user's program would, and ends with this script.
 for _ in $(seq "$(nproc)"); do

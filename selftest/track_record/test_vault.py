@@ -16,7 +16,7 @@ from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.register import Access, contradiction
 from chaosblink.waiting import until
-from track_record.trial import WITHIN_S, Trial
+from selftest.track_record.trial import WITHIN_S, Trial
 
 SECRET = "/v1/secret/data/chaos/track-record"
 EDGE_NOTICES_NS = 4_000_000_000

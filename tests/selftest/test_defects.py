@@ -16,8 +16,8 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.system.locations import ROOT
 from chaosblink.system.yaml_files import read_yaml
-from defects import __main__ as runner
-from defects import catalog, false_alarms, planting
+from selftest.defects import __main__ as runner
+from selftest.defects import catalog, false_alarms, planting
 from tests.support.synthetic_run import build
 
 NAMES = sorted(file.stem for file in catalog.FOLDER.glob("*.yaml"))
@@ -46,7 +46,7 @@ def test_a_defect_still_applies(name: str, experiments_of: dict[str, tuple[str, 
 
 
 def test_the_manual_explains_every_key_of_a_defect() -> None:
-    page = (ROOT / "defects/README.md").read_text()
+    page = (ROOT / "selftest/defects/README.md").read_text()
     assert [key for key in catalog.Defect.__struct_fields__ if f"`{key}`" not in page] == []
 
 

@@ -21,7 +21,7 @@ from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import writer as postgresql
 from chaosblink.waiting import until
-from track_record.trial import WITHIN_S, Trial, watch
+from selftest.track_record.trial import WITHIN_S, Trial, watch
 
 
 def started(trial: Trial) -> list[Instance]:

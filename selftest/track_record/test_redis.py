@@ -14,7 +14,7 @@ from blinkchamber.conformance.scratch import Process
 from chaosblink.instances import Instance
 from chaosblink.system.environment import minimal
 from chaosblink.waiting import until
-from track_record.trial import WITHIN_S, Trial, watch
+from selftest.track_record.trial import WITHIN_S, Trial, watch
 
 PARTITION_NS = 8_000_000_000
 """Twice as long as a master that is cut off may acknowledge writes."""

@@ -12,7 +12,7 @@ from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.products.postgresql import libpq
 from chaosblink.waiting import until
-from track_record.trial import WITHIN_S, Trial, watch
+from selftest.track_record.trial import WITHIN_S, Trial, watch
 
 USERS = [f"user-{number}@blinkchamber.test" for number in range(9)]
 UNQUOTED = "Could not escape string"
