@@ -48,7 +48,7 @@ def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Pop
 
 
 class ChildProcess:
-    """A child in its own session, so that Ctrl-C reaches only the run, which then ends its companions in order.
+    """A child in its own session, so that Ctrl-C reaches only the run, which then ends its children in order.
 
     The kernel ends the child when the run dies (PR_SET_PDEATHSIG), and its standard input closes then too.
     Standard error goes to `log`. A line of JSON on standard output becomes `status`. As a context manager it is

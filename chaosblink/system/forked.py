@@ -46,7 +46,7 @@ def _ensure_server() -> None:
 
 
 class Forked:
-    """A module that runs as with `python -m`, in its own session; has what a companion needs of `subprocess.Popen`."""
+    """A module that runs as with `python -m`, in its own session. It stands in for a `subprocess.Popen`."""
 
     def __init__(self, module: str, arguments: list[str], errors: IO[bytes], env: dict[str, str]) -> None:
         """Standard error goes to `errors`."""

@@ -16,10 +16,10 @@ LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
     # default passwords and options that hold one, in any program's log
-    "redaction.py": {"postgres", "redis", "sentinel", "vault"},
+    "system/redaction.py": {"postgres", "redis", "sentinel", "vault"},
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
-    "environment.py": {"VAULT_"},
+    "system/environment.py": {"VAULT_"},
     "experiments/experiment_environment.py": {"vault", "_from_vault", "Vault"},
 }
 """Where a product may still be named. Add nothing: give the product's class a method instead."""
