@@ -11,8 +11,8 @@ import msgspec
 
 from chaosblink.instances import PlatformError
 from chaosblink.publish.earlier import snapshot_of
+from chaosblink.recording.snapshot import FIGURES, Snapshot, started
 from chaosblink.signoff import files, signature
-from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
 from chaosblink.system.locations import RUNS
 from nightly import nights
 from nightly.nights import REPORT, RESULT, Night

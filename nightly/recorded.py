@@ -14,12 +14,12 @@ from chaosblink.publish import signing
 from chaosblink.publish.combining import SUITES
 from chaosblink.publish.earlier import snapshot_of
 from chaosblink.recording.recorded_run import Run, _facts, read_run
+from chaosblink.recording.snapshot import GENERATED_VALUES
 from chaosblink.report import conditions
 from chaosblink.report.overview import summary
 from chaosblink.report.overview.view import cell
 from chaosblink.report.verdict_view import read_rows
 from chaosblink.runs.run_folder import SECRET
-from chaosblink.signoff.snapshot import GENERATED_VALUES
 from nightly import rules
 from nightly.nights import Night
 from nightly.parts import Experiments

@@ -261,11 +261,12 @@ def combine(
     Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
     The exit code is that of one such run, or 2 when the runs do not fit.
     """
-    from chaosblink.judgement.deciding import circumstances, known
+    from chaosblink.judgement.deciding import known
     from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.publish import combining
     from chaosblink.publish.earlier import Earlier
     from chaosblink.publish.outputs import print_table, publish
+    from chaosblink.recording import circumstances
 
     if session and into:
         from chaosblink.runs import pytest_session

@@ -267,8 +267,8 @@ def _few(lines: Iterable[str], what: str, most: int = _LISTED) -> list[str]:
 def _verified(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     """Return what `signature.checked` does, or end the command."""
     from chaosblink.recording.recorded_run import check_folder
+    from chaosblink.recording.snapshot import FIGURES
     from chaosblink.signoff import signature
-    from chaosblink.signoff.snapshot import FIGURES
 
     if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
         check_folder(run)

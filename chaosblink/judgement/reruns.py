@@ -9,8 +9,8 @@ from typing import Any
 from chaosblink.judgement import promises, unbegun
 from chaosblink.judgement.checkers import checker, readiness
 from chaosblink.judgement.not_timed import about_data
-from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.recording.recorded_run import is_strict
 
 AGAIN = "-again"

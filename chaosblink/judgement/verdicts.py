@@ -11,7 +11,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import ARRIVALS
-from chaosblink.judgement import attempts, not_timed, own_tests, unbegun
+from chaosblink.judgement import attempts, not_timed, unbegun
 from chaosblink.judgement import harm as judgement_harm
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
@@ -22,7 +22,7 @@ from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.checkers.sent_load import LOCUST_RATE
 from chaosblink.judgement.one_round import Allowed, Checked, check_round
 from chaosblink.judgement.promises import Promise
-from chaosblink.recording import inventory
+from chaosblink.recording import inventory, own_tests
 from chaosblink.recording.inventory import VERDICTS
 from chaosblink.recording.recorded_run import PLAN, RUN, Run, RunExperiment, read_run
 from chaosblink.recording.releases import STRICTER_EVIDENCE, applies

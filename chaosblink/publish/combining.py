@@ -14,18 +14,17 @@ from typing import Any
 
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import own_tests, promises
+from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.rounds import TIMELINE
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.deciding.known import Known
 from chaosblink.judgement.impact import rulings
 from chaosblink.judgement.impact.rulings import ORDER, word_of
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
-from chaosblink.recording import inventory
+from chaosblink.recording import circumstances, inventory, own_tests
 from chaosblink.recording.inventory import VERDICTS
 from chaosblink.recording.recorded_run import PLAN, RUN, SHARDS, Run, check_folder, read_run
+from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, started
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
-from chaosblink.signoff.snapshot import GENERATED_VALUES, NO_VERSION, started
 from chaosblink.system import text_files
 
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")

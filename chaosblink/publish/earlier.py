@@ -17,24 +17,23 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker, readiness
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
-from chaosblink.judgement.deciding import circumstances
-from chaosblink.judgement.deciding.circumstances import NOT_WORSE, Failure
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, word_of
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import judge
+from chaosblink.recording import circumstances, snapshot
+from chaosblink.recording.circumstances import NOT_WORSE, Failure
 from chaosblink.recording.recorded_run import ASKED_FOR, RUN, SHARDS, Run, check_folder, read_object, read_run
-from chaosblink.report import comparison_view
+from chaosblink.recording.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
+from chaosblink.report import comparison_view, stated_load
 from chaosblink.report.conditions import _commit, _recorded_rates, load, logins_through, pairs, text
-from chaosblink.report.figures import ExperimentFigures, measure_run
-from chaosblink.report.overview import stated_load
 from chaosblink.report.overview.fault_row import Fault
 from chaosblink.report.overview.summary import Summary, summarise
+from chaosblink.report.rounds.figures import ExperimentFigures, measure_run
 from chaosblink.report.verdict_view import Row, read_rows, sentence
 from chaosblink.signoff import gate as signoff_gate
-from chaosblink.signoff import signature, snapshot, trend
+from chaosblink.signoff import signature, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare, rounds_against
-from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 
 _ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
 _FIRST = "first.json"

@@ -15,9 +15,9 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.impact.rulings import FAIL, PASS
 from chaosblink.publish import signing
 from chaosblink.publish.outputs import mirror, rendered
+from chaosblink.recording import snapshot
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.report.verdict_view import Row
-from chaosblink.signoff import snapshot
 from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, Scope
 from chaosblink.system import text_files

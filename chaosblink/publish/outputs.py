@@ -20,19 +20,20 @@ from markupsafe import Markup
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier, _take, comparison_of
+from chaosblink.recording import snapshot
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import comparison_view, conditions, served
 from chaosblink.report.diagnosis.broken import alike, reasons
 from chaosblink.report.experiment_view import experiment_view
-from chaosblink.report.figures import measure_run, measured_in_passing
-from chaosblink.report.judged_run import JudgedRun, judged_run
 from chaosblink.report.junit import junit
 from chaosblink.report.overview import first_page
+from chaosblink.report.overview.judged_run import JudgedRun, judged_run
 from chaosblink.report.overview.strip import strip
 from chaosblink.report.overview.summary import FILE, _summary, headline, read, write
+from chaosblink.report.rounds.figures import measure_run, measured_in_passing
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, Row, amount, anchor, folds, read_rows, unbroken
-from chaosblink.signoff import snapshot, trend
+from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.files import SIGNATURE, STATEMENT
 from chaosblink.signoff.signature import Decision, _sealed, check_unsigned

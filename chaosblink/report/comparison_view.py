@@ -8,6 +8,7 @@ from statistics import median
 
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.impact.rulings import FAIL, PASS
+from chaosblink.recording.snapshot import Figure, Snapshot, started
 from chaosblink.report.conditions import moment
 from chaosblink.report.verdict_view import NO_FIGURE, Row, amount, counted
 from chaosblink.signoff.comparison import (
@@ -26,7 +27,6 @@ from chaosblink.signoff.comparison import (
     rounds_against,
 )
 from chaosblink.signoff.rank_test import ALPHA
-from chaosblink.signoff.snapshot import Figure, Snapshot, started
 from chaosblink.signoff.trend import Entry
 from chaosblink.system.subject import shortened
 

@@ -10,11 +10,11 @@ from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load, superseded
 from chaosblink.judgement.impact.measured import since_first_success
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.judgement.own_tests import TESTS
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.report import offered, served, tables
-from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.graphs import chart_round, chart_rounds
 from chaosblink.report.graphs.canvas import Figure, is_number
+from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.verdict_view import Row, anchor, counts
 from chaosblink.system import plugins
 

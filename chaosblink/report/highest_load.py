@@ -21,7 +21,7 @@ from chaosblink.judgement.not_timed import about_data
 from chaosblink.publish.outputs import write_page
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.judged_run import with_promises
+from chaosblink.report.overview.judged_run import with_promises
 from chaosblink.report.verdict_view import WORDS, read_rows
 from chaosblink.signoff.comparison import COLLAPSED
 from chaosblink.system import text_files

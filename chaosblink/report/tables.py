@@ -8,8 +8,8 @@ from typing import Any
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.judgement.impact.measured import PathFigures, total
 from chaosblink.judgement.impact.stages import STAGES
-from chaosblink.report.figures import RoundFigures
-from chaosblink.report.staged import Hit
+from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.staged import Hit
 from chaosblink.report.verdict_view import amount
 
 EVIDENCE = 300

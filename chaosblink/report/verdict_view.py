@@ -15,9 +15,9 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.impact.rulings import AMISS, FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, facts_of, word_of
-from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.recording import releases
+from chaosblink.recording.own_tests import _FOLLOWS
 from chaosblink.report.graphs.canvas import is_number
 from chaosblink.system import yaml_files
 from chaosblink.system.locations import EXPERIMENTS

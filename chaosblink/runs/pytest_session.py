@@ -7,7 +7,6 @@ from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
-from chaosblink.judgement import own_tests
 from chaosblink.judgement.checkers.finding import Judgement
 from chaosblink.judgement.deciding import outcome
 from chaosblink.judgement.impact import rulings
@@ -15,6 +14,7 @@ from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.publish import joining
 from chaosblink.publish.outputs import print_table, publish
+from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import is_strict
 from chaosblink.report.verdict_view import sentence
 

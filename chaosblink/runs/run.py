@@ -19,13 +19,14 @@ from chaosblink.experiments.options import Options
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
-from chaosblink.judgement import attempts, own_tests, promises, reruns, verdicts
-from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement import attempts, promises, reruns, verdicts
+from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render
+from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.recorded_run import ASKED_FOR, read_run
 from chaosblink.report import highest_load
 from chaosblink.report.overview import scope, summary

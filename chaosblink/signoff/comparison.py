@@ -8,8 +8,8 @@ from math import comb
 from statistics import median
 
 from chaosblink.recording.releases import rate_in
+from chaosblink.recording.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
-from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 from chaosblink.system.redaction import may_be_same
 
 WORSE, BROKEN, BETTER, NEW, NOT_RUN = "worse", "newly broken", "better", "new", "not run"

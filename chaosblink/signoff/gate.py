@@ -6,8 +6,8 @@ from collections.abc import Collection
 from dataclasses import replace
 from statistics import median
 
+from chaosblink.recording.snapshot import Snapshot
 from chaosblink.signoff.comparison import TOO_FEW, UNCLEAR, WORSE, Change, Comparison, compare
-from chaosblink.signoff.snapshot import Snapshot
 
 _WITHOUT_FIGURE = ("unknown", "not timed")
 _DRIFT = 0.25

@@ -11,10 +11,11 @@ from datetime import UTC, date, datetime
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
-from chaosblink.signoff import files, keys, snapshot
+from chaosblink.recording import snapshot
+from chaosblink.recording.snapshot import FIGURES, Snapshot, started
+from chaosblink.signoff import files, keys
 from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
 from chaosblink.signoff.signers import GIT_SETTING, Signed, Signers
-from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
 
 _NIGHT = "night.json"
 """The file that makes a folder a night, whose signature covers all runs inside it."""

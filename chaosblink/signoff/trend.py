@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.signoff.snapshot import Snapshot, headline_of, other_rates, other_versions, started
+from chaosblink.recording.snapshot import Snapshot, headline_of, other_rates, other_versions, started
 from chaosblink.system import text_files
 
 TREND = "trend.jsonl"

@@ -22,9 +22,9 @@ from chaosblink.judgement.verdicts import judge, read_verdicts
 from chaosblink.recording.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
 from chaosblink.report.cells.answer import AFTER, NOT_MEASURED, Answer
 from chaosblink.report.conditions import text
-from chaosblink.report.figures import ExperimentFigures, measure_run
-from chaosblink.report.judged_run import with_promises
 from chaosblink.report.overview import answers
+from chaosblink.report.overview.judged_run import with_promises
+from chaosblink.report.rounds.figures import ExperimentFigures, measure_run
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import Row
 from chaosblink.system import text_files, yaml_files

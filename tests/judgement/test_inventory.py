@@ -9,10 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.judgement import own_tests
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.verdicts import WHOLE, write_verdicts
-from chaosblink.recording import inventory
+from chaosblink.recording import circumstances, inventory, own_tests
 from chaosblink.runs import evidence
 from chaosblink.system.text_files import FileError
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401

@@ -12,7 +12,7 @@ from chaosblink.judgement.impact import measured
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import check_rounds, judge_experiment
 from chaosblink.recording.recorded_run import Run, RunExperiment
-from chaosblink.report.overview import stated_load
+from chaosblink.report import stated_load
 from tests.support.synthetic_history import T0, a_round, around
 from tests.support.synthetic_scenarios import MS, SECOND
 

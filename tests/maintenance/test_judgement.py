@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers import unseen as checkers_unseen
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.one_round import _finding
 from chaosblink.maintenance import sight
-from chaosblink.report.overview.maintenance import watched
+from chaosblink.report.rounds.maintenance import watched
 
 TENTH = 100_000_000
 PATH = "postgresql/persistent"

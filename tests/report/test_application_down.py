@@ -7,8 +7,8 @@ import pytest
 
 from chaosblink.history import STATES, Event, FinalRead
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import answers
+from chaosblink.report.rounds.figures import figures
 from tests.support.recordings.evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
 from tests.support.synthetic_history import SECOND, T0, a_round
 

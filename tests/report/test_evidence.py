@@ -11,8 +11,8 @@ from chaosblink.history import STATES, Event, WallClock, write_lines
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.report.diagnosis.likely_settings import advice_for, evidence_of
-from chaosblink.report.figures import figures
 from chaosblink.report.overview.fault_row import about_disk, about_lag
+from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
 from tests.support.recordings.evidence import BEFORE, CLOCK, FAILOVER, NEW, OLD, ORDERS, SETTINGS, losing, says, write
 from tests.support.synthetic_history import SECOND, T0, a_round, around

@@ -12,8 +12,8 @@ from chaosblink.products.postgresql.waits import of_patroni
 from chaosblink.publish.earlier import snapshot_of
 from chaosblink.publish.outputs import render
 from chaosblink.report.diagnosis.explanation import NOT_READ, PRICE, explained
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import summary
+from chaosblink.report.rounds.figures import figures
 from chaosblink.report.terminal import markdown
 from chaosblink.signoff.comparison import compare
 from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role

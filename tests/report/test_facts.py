@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import Operation
-from chaosblink.judgement import own_tests, promises
+from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
@@ -18,10 +18,10 @@ from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
 from chaosblink.publish.earlier import take
 from chaosblink.publish.outputs import print_table, publish
-from chaosblink.recording import releases
+from chaosblink.recording import own_tests, releases
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report.figures import figures, measure_run
 from chaosblink.report.overview import answers, summary, view
+from chaosblink.report.rounds.figures import figures, measure_run
 from chaosblink.report.terminal import markdown
 from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS

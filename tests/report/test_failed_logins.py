@@ -9,8 +9,8 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers import outage
 from chaosblink.report.console import _cell
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import answers
+from chaosblink.report.rounds.figures import figures
 from tests.support.synthetic_history import T0, a_round, around, role
 
 LATE = [("ok", 9.6), ("fail", 0.4)]

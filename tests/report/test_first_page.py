@@ -21,10 +21,10 @@ from chaosblink.publish.outputs import publish
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import conditions
 from chaosblink.report.diagnosis.explanation import explained
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import first_page, summary
 from chaosblink.report.overview.answers import logins, writes
 from chaosblink.report.overview.strip import BOUND_AT, strip
+from chaosblink.report.rounds.figures import figures
 from chaosblink.report.terminal import markdown, print_summary
 from chaosblink.report.verdict_view import folds
 from tests.support.rendered_page import read

@@ -19,11 +19,12 @@ from chaosblink.cli import main
 from chaosblink.cli.options import clear_errors
 from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
-from chaosblink.judgement import own_tests, promises, verdicts
-from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement import promises, verdicts
+from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.recording import circumstances, own_tests
 from chaosblink.report.overview import summary
 from chaosblink.runs import run
 

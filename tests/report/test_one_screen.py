@@ -7,10 +7,11 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.judgement import own_tests
 from chaosblink.publish.outputs import mirror, publish, render
+from chaosblink.recording import own_tests
+from chaosblink.report import stated_load
 from chaosblink.report.diagnosis.broken import Broken
-from chaosblink.report.overview import stated_load, summary
+from chaosblink.report.overview import summary
 from chaosblink.report.overview.answers import logins
 from chaosblink.report.terminal import print_summary
 from tests.support.rendered_page import read

@@ -12,8 +12,8 @@ from chaosblink.report.cells.data import with_loss
 from chaosblink.report.console import RunBar
 from chaosblink.report.diagnosis.broken import Broken
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import answers
+from chaosblink.report.rounds.figures import figures
 from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.support.recordings.red_run import LOGINS, printed
 from tests.support.recordings.served import a_round, after_a_kill

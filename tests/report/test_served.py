@@ -10,9 +10,9 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import served
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import answers
 from chaosblink.report.overview.fault_row import _overlaps
+from chaosblink.report.rounds.figures import figures
 from tests.support.recordings.served import MS, SECOND, SETTINGS, STARTS, T0, a_round, after_a_kill
 
 

@@ -15,10 +15,10 @@ from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.promises import Promise, load
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report.figures import measure
 from chaosblink.report.overview.answers import data, logins, writes
 from chaosblink.report.overview.fault_row import Fault
 from chaosblink.report.overview.summary import Summary, read
+from chaosblink.report.rounds.figures import measure
 from chaosblink.report.terminal import markdown, plain, print_summary
 from chaosblink.report.verdict_view import title
 from tests.support.synthetic_run import build

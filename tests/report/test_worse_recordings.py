@@ -10,12 +10,12 @@ import pytest
 
 from chaosblink.history import MACHINE, Event
 from chaosblink.judgement import promises, reruns
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.deciding.known import Known
 from chaosblink.judgement.deciding.outcome import BROKEN, decide, not_confirmed
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.recording import circumstances
 from tests.support import synthetic_run
 from tests.support.synthetic_scenarios import SCENARIOS, SECOND
 

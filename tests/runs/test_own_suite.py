@@ -14,7 +14,7 @@ import pytest
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suites
 from chaosblink.experiments import plan
-from chaosblink.judgement import own_tests
+from chaosblink.recording import own_tests
 from chaosblink.system.environment import DESCRIPTION
 from tests.support import synthetic_run
 

@@ -4,10 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.publish.earlier import Earlier
+from chaosblink.recording import circumstances, snapshot
 from chaosblink.report import highest_load
-from chaosblink.signoff import snapshot
 from tests.support.signoff.figures import SLOW, SOUND, run
 from tests.support.signoff.runs import call
 

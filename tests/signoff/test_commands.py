@@ -16,9 +16,10 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement.checkers import rounds
-from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement.deciding import known
 from chaosblink.publish import signing
 from chaosblink.publish.outputs import publish
+from chaosblink.recording import circumstances
 from chaosblink.report import highest_load
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend

@@ -8,11 +8,12 @@ from itertools import combinations
 
 import pytest
 
+from chaosblink.recording import snapshot
+from chaosblink.recording.snapshot import Figure
 from chaosblink.report import highest_load
 from chaosblink.report.comparison_view import lines, sentence, trend_view
-from chaosblink.signoff import rank_test, snapshot, trend
+from chaosblink.signoff import rank_test, trend
 from chaosblink.signoff.comparison import compare
-from chaosblink.signoff.snapshot import Figure
 from chaosblink.system.text_files import FileError
 from tests.support.signoff.figures import SLOW, SOUND, run
 

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from chaosblink.recording.snapshot import Experiment, Figure
 from chaosblink.report.comparison_view import lines
 from chaosblink.signoff import gate
 from chaosblink.signoff.comparison import WORSE, compare
-from chaosblink.signoff.snapshot import Experiment, Figure
 from tests.support.signoff.figures import SLOW, SOUND, run
 
 

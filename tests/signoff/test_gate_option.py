@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.publish import earlier, signing
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.publish.outputs import publish
+from chaosblink.recording import circumstances
 from chaosblink.signoff import comparison
 from tests.support.signoff.figures import SOUND
 from tests.support.signoff.figures import run as figures

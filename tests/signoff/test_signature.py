@@ -13,7 +13,8 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
 from chaosblink.publish.earlier import snapshot_of
-from chaosblink.signoff import files, keys, signature, snapshot, trend
+from chaosblink.recording import snapshot
+from chaosblink.signoff import files, keys, signature, trend
 from chaosblink.signoff.signature import Decision, Statement
 from chaosblink.waiting import until
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from chaosblink.report.diagnosis.likely_settings import advice_for
-from chaosblink.report.diagnosis.recovery import Course
+from chaosblink.report.rounds.recovery import Course
 from tests.support.synthetic_history import a_round, around
 
 

@@ -8,9 +8,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from chaosblink.judgement import own_tests
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.publish.joining import platform_id
+from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.testing import command, conclusion
 from tests.support import synthetic_run

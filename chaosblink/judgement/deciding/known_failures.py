@@ -9,9 +9,9 @@ from datetime import date
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.deciding.ceilings import compare
-from chaosblink.judgement.deciding.circumstances import Failure
 from chaosblink.judgement.deciding.known import Known
 from chaosblink.judgement.impact.rulings import AMISS, FAIL, UNKNOWN, key, word_of
+from chaosblink.recording.circumstances import Failure
 from chaosblink.report.verdict_view import Row, _follows_promises, amount
 from chaosblink.signoff.signature import Waiver
 

@@ -13,14 +13,14 @@ from pathlib import Path
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding import outcome_facts, outcome_rules
 from chaosblink.judgement.deciding.ceilings import harm_of, is_duration
-from chaosblink.judgement.deciding.circumstances import Failure
 from chaosblink.judgement.deciding.known import Known, _counts_clients
 from chaosblink.judgement.deciding.known_failures import about
 from chaosblink.judgement.deciding.outcome_facts import Facts
 from chaosblink.judgement.deciding.outcome_rules import FAILING, Decision, Rule
 from chaosblink.judgement.impact.rulings import AMISS, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, key, word_of
-from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.unbegun import EVERY_ROUND
+from chaosblink.recording.circumstances import Failure
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.report import suggestions
 from chaosblink.report.suggestions import Suggestion
 from chaosblink.report.verdict_view import WORDS, Row, _is_conformance, counted, counts

@@ -11,14 +11,15 @@ from typing import Any
 from chaosblink.judgement import promises, reruns
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
-from chaosblink.judgement.deciding import circumstances, known_failures
-from chaosblink.judgement.deciding.circumstances import ENDS, Circumstances, Failure
+from chaosblink.judgement.deciding import known_failures
 from chaosblink.judgement.deciding.known import Known
 from chaosblink.judgement.deciding.outcome_rules import Case, RunFailure
 from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, key, word_of
-from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED, STOPPED
+from chaosblink.recording import circumstances
+from chaosblink.recording.circumstances import ENDS, Circumstances, Failure
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.recording.recorded_run import ASKED_FOR, Run, read_run
 from chaosblink.report.verdict_view import Row, _follows_promises, read_rows
 from chaosblink.system import text_files

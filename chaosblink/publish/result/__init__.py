@@ -29,8 +29,8 @@ from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
 from chaosblink.publish.joining import platform_id
 from chaosblink.recording.recorded_run import PLAN, read_run
 from chaosblink.report.diagnosis.explanation import explained
-from chaosblink.report.figures import RoundFigures, figures
-from chaosblink.report.judged_run import with_promises
+from chaosblink.report.overview.judged_run import with_promises
+from chaosblink.report.rounds.figures import RoundFigures, figures
 from chaosblink.system import text_files
 
 FORMAT = 1

@@ -11,9 +11,9 @@ from chaosblink.judgement.impact.applications import OwnPath
 from chaosblink.judgement.impact.downtime import AFTER_HEAL
 from chaosblink.judgement.impact.measured import Measured
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, PASS, Ruling, worst_word
+from chaosblink.report import stated_load
 from chaosblink.report.cells.answer import AFTER, NOT_MEASURED, NOTHING, Answer, but, time_figure, unmeasured
 from chaosblink.report.cells.data import allowed, with_loss
-from chaosblink.report.overview import stated_load
 
 
 @dataclass(frozen=True, slots=True)

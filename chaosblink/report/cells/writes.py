@@ -11,7 +11,7 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, seconds
 from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH
 from chaosblink.judgement.impact.writes import STALL_MS, Writes
 from chaosblink.report.cells.answer import NO_LIMIT, Answer, Numbers, but, promised, time_figure, with_time
-from chaosblink.report.staged import in_rounds
+from chaosblink.report.rounds.staged import in_rounds
 from chaosblink.report.verdict_view import counted
 
 NO_FAILURE = "no write fails"

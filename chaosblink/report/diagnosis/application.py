@@ -9,8 +9,8 @@ from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.judgement.impact.rulings import FAIL, Judged, Ruling, of_servers
-from chaosblink.report.diagnosis.recovery import BRIEF_MS
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.recovery import BRIEF_MS
 from chaosblink.report.verdict_view import class_of
 
 ADDRESS = (

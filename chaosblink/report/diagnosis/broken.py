@@ -20,7 +20,7 @@ from chaosblink.judgement.impact.rulings import (
     word_of,
 )
 from chaosblink.judgement.impact.single_points import CHECKER
-from chaosblink.judgement.own_tests import TESTS
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.report.verdict_view import Row, _follows_promises, amount, sentence
 
 

@@ -23,7 +23,7 @@ from chaosblink.recording.releases import cause_and_fix
 from chaosblink.report.diagnosis import application, clues, harms
 from chaosblink.report.diagnosis.explanation import PRICE, Spent, _divided, explained
 from chaosblink.report.diagnosis.likely_settings import _named, advice_for
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
 
 _IN_HEADLINE = (
     *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),

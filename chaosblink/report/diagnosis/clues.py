@@ -19,8 +19,8 @@ from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round, load
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.diagnosis.explanation import Spent
-from chaosblink.report.diagnosis.turnover import FailedLogins
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.turnover import FailedLogins
 
 _QUOTED = 4
 """The most warnings that are quoted for one span of time."""

@@ -9,8 +9,8 @@ from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import EACH, Away, Downtime
-from chaosblink.report.diagnosis.recovery import BRIEF_MS, Course
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.recovery import BRIEF_MS, Course
 from chaosblink.report.verdict_view import class_of
 
 CLIENTS, FAULT, OTHER = "clients", "fault", "other"

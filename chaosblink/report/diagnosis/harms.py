@@ -13,7 +13,7 @@ from chaosblink.judgement.impact.rulings import Ruling
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.cells.answer import AFTER
 from chaosblink.report.cells.data import allowed
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.verdict_view import counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}

@@ -10,7 +10,7 @@ from chaosblink.components.advice import Failure
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.readiness import vanished
 from chaosblink.judgement.impact.rulings import AMISS, FAIL, ORDER, Judged, facts_of, word_of
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.verdict_view import Row, class_of
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from statistics import median
 
 from chaosblink.judgement.impact.stages import STAGES, Blame
-from chaosblink.report.diagnosis.recovery import MEANINGS
 from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, width_of
-from chaosblink.report.staged import Hit
+from chaosblink.report.rounds.recovery import MEANINGS
+from chaosblink.report.rounds.staged import Hit
 
 _SEGMENTS = {stage: Look(f"seg{number}", shape="square") for number, stage in enumerate(STAGES, 1)}
 _IN_TIME, _BEYOND = Look("ok", shape="ring"), Look("fail", shape="cross")

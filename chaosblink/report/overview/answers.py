@@ -14,7 +14,7 @@ from chaosblink.report.cells.applications import Application, application_row
 from chaosblink.report.cells.data import data_cell
 from chaosblink.report.cells.logins import logins_cell
 from chaosblink.report.cells.writes import writes_cell
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
 
 Measured = Sequence[RoundFigures]
 

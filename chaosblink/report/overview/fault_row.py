@@ -14,9 +14,9 @@ from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.impact import Impact
 from chaosblink.judgement.impact.downtime import Downtime
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Judged, word_of
-from chaosblink.judgement.own_tests import TESTS
+from chaosblink.recording.own_tests import TESTS
 from chaosblink.recording.recorded_run import Run
-from chaosblink.report import served, staged
+from chaosblink.report import served, stated_load
 from chaosblink.report.cells.answer import Answer
 from chaosblink.report.cells.applications import Application, application_row
 from chaosblink.report.cells.data import data_cell
@@ -27,8 +27,8 @@ from chaosblink.report.diagnosis.broken import Broken, _broken, _with_one_cause
 from chaosblink.report.diagnosis.causes import Diagnosis, diagnose
 from chaosblink.report.diagnosis.explanation import Spent, explained
 from chaosblink.report.diagnosis.likely_settings import _named, advice_for, evidence_of
-from chaosblink.report.figures import ExperimentFigures, RoundFigures
-from chaosblink.report.overview import stated_load
+from chaosblink.report.rounds import staged
+from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.verdict_view import Row, class_of
 
 

@@ -8,6 +8,7 @@ from collections import Counter
 from itertools import accumulate
 
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, ORDER, PASS
+from chaosblink.recording.snapshot import Snapshot
 from chaosblink.report.diagnosis.broken import Broken, _first_reasons, reasons
 from chaosblink.report.overview import view as shared
 from chaosblink.report.overview.fault_row import Fault, _lost_data
@@ -15,7 +16,6 @@ from chaosblink.report.overview.summary import Summary
 from chaosblink.report.verdict_view import Row
 from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver
-from chaosblink.signoff.snapshot import Snapshot
 
 LINES, COLUMNS = 100, 90
 """Printed lines of this many characters that are left for faults, remarks and waivers."""

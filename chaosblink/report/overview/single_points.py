@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from chaosblink.judgement.impact.rulings import Judged
 from chaosblink.judgement.impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, by_victims
-from chaosblink.report.figures import ExperimentFigures
+from chaosblink.report.rounds.figures import ExperimentFigures
 from chaosblink.report.verdict_view import title
 
 TOGETHER = " + "

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Away, Downtime
-from chaosblink.report.figures import RoundFigures
+from chaosblink.report.rounds.figures import RoundFigures
 
 BOUND_AT, END_AT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""

@@ -16,14 +16,14 @@ from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, word_of
 from chaosblink.recording import releases
 from chaosblink.recording.recorded_run import Run
-from chaosblink.report import conditions
+from chaosblink.report import conditions, stated_load
 from chaosblink.report.diagnosis.broken import Broken, _broken, _is_skipped_test, reasons
-from chaosblink.report.figures import ExperimentFigures
-from chaosblink.report.judged_run import JudgedRun, judged_run
-from chaosblink.report.overview import scope, stated_load
+from chaosblink.report.overview import scope
 from chaosblink.report.overview.fault_row import Fault, _lost_data
+from chaosblink.report.overview.judged_run import JudgedRun, judged_run
 from chaosblink.report.overview.scope import Scope
 from chaosblink.report.overview.single_points import SinglePoints, single_points
+from chaosblink.report.rounds.figures import ExperimentFigures
 from chaosblink.report.verdict_view import Row, _does_not_apply, counted, sentence, title
 from chaosblink.system import text_files, version
 from chaosblink.system.subject import shortened

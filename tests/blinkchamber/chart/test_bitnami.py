@@ -13,8 +13,9 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.locations import SCRIPTS
-from chaosblink.judgement.deciding import circumstances, known
+from chaosblink.judgement.deciding import known
 from chaosblink.judgement.verdicts import Verdict
+from chaosblink.recording import circumstances
 
 FOLDER = SCRIPTS.parent / "platform/upstream/bitnami"
 KILL, ISOLATE, LOSS = "redis-master-kill", "redis-master-isolate", "nothing-acknowledged-is-lost"

@@ -13,8 +13,8 @@ from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import load
 from chaosblink.judgement.verdicts import judge
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report.figures import figures
 from chaosblink.report.overview import answers
+from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
 from tests.support.synthetic_run import build
 

@@ -15,8 +15,8 @@ from chaosblink.experiments.refusals import UnopenedCluster
 from chaosblink.judgement import promises
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.job import FILES
+from chaosblink.recording.snapshot import Snapshot
 from chaosblink.runs import from_job
-from chaosblink.signoff.snapshot import Snapshot
 from chaosblink.system.environment import CALLERS
 from tests.support.described.shop_file import SHOP, written
 

@@ -11,10 +11,10 @@ import pytest
 import redis
 
 from chaosblink.injection import journal
-from chaosblink.judgement import own_tests
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.waiting import until
 from tests.support.hosts.users_session import session

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.figures import figures
+from chaosblink.report.rounds.figures import figures
 
 SECOND, MS = 10**9, 10**6
 T0 = 100 * SECOND

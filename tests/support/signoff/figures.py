@@ -1,6 +1,6 @@
 """The figures of runs that are compared."""
 
-from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot
+from chaosblink.recording.snapshot import Experiment, Figure, Snapshot
 
 SOUND = [4500, 4650, 4520, 4580, 4490, 4610]
 SLOW = [ms + 1000 for ms in SOUND]

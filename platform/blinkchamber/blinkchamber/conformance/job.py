@@ -22,11 +22,11 @@ from blinkchamber.runs import suite_results
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
 from chaosblink.judgement.checkers.facts import What, is_about
-from chaosblink.judgement.deciding import circumstances
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.publish.outputs import publish
+from chaosblink.recording import circumstances
 from chaosblink.runs import run_folder
 from chaosblink.system.locations import IN_CHECKOUT
 from chaosblink.system.terminal import aligned

@@ -12,9 +12,9 @@ import msgspec
 import pytest
 
 from blinkchamber.locations import SUITES
-from chaosblink.judgement import own_tests
 from chaosblink.platforms import TARGET
 from chaosblink.pytest_plugin import UNDER_WAY
+from chaosblink.recording import own_tests
 from chaosblink.runs.for_pytest import PYTEST
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.system.locations import ROOT

@@ -9,8 +9,8 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.impact import Impact, impact_of
 from chaosblink.judgement.impact.rulings import Judged
 from chaosblink.recording.recorded_run import Run
-from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.overview.fault_row import Fault, _fault
+from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.verdict_view import Row
 
 

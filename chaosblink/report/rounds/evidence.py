@@ -13,9 +13,9 @@ from chaosblink.judgement.checkers.maintenance import facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.report.diagnosis.losses import Loss, losses
-from chaosblink.report.diagnosis.recovery import Course, hit_stores
-from chaosblink.report.diagnosis.turnover import FailedLogins, failed_logins
+from chaosblink.report.rounds.losses import Loss, losses
+from chaosblink.report.rounds.recovery import Course, hit_stores
+from chaosblink.report.rounds.turnover import FailedLogins, failed_logins
 from chaosblink.report.verdict_view import class_of
 
 _STUCK_MS = 5000.0

@@ -12,8 +12,7 @@ from typing import Literal
 import msgspec
 
 from chaosblink.judgement.deciding.known import Known
-from chaosblink.recording import inventory
-from chaosblink.signoff import snapshot
+from chaosblink.recording import inventory, snapshot
 from chaosblink.system import text_files
 
 FILE = "circumstances.json"

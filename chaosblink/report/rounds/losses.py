@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers.leaders import Peers, peers
 from chaosblink.judgement.checkers.maintenance import facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.report.diagnosis.recovery import hit_stores
+from chaosblink.report.rounds.recovery import hit_stores
 from chaosblink.report.verdict_view import counted
 
 _NEAR_NS = 1_000_000_000

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.measured import Measured, measured_round, readable
 from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds, outline
-from chaosblink.report.diagnosis.evidence import Evidence, evidence
-from chaosblink.report.diagnosis.recovery import Course, course
-from chaosblink.report.overview.maintenance import Watched, watched
-from chaosblink.report.staged import Hit, hits
+from chaosblink.report.rounds.evidence import Evidence, evidence
+from chaosblink.report.rounds.maintenance import Watched, watched
+from chaosblink.report.rounds.recovery import Course, course
+from chaosblink.report.rounds.staged import Hit, hits
 from chaosblink.report.verdict_view import class_of, title
 
 
