@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from blinkchamber.runs import cache_watch, forms_watch
+from blinkchamber.rounds import cache_watch, forms_watch
 from chaosblink.judgement import promises
 
 if TYPE_CHECKING:

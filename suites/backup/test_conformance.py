@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from blinkchamber.clients.restore import PORTS
-from blinkchamber.clients.restore_drill import restore_drill
+from blinkchamber.backups.restore import PORTS
+from blinkchamber.backups.restore_drill import restore_drill
 from blinkchamber.components.backup import Backup
 from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import Target

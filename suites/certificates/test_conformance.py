@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.components import edge, mail, vault
 from blinkchamber.conformance.exposure import does_not_apply
-from blinkchamber.local.certificates import Authority
 from chaosblink.components.tls import TRUSTED_CA, trust
 from chaosblink.platforms import Instance, Target
 

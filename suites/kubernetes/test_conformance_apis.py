@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.conformance import cluster
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target

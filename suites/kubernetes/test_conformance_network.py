@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed, inside

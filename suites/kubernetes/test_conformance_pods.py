@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.vault import is_hashicorp

@@ -7,7 +7,8 @@ from typing import Any
 import httpx
 import pytest
 
-from blinkchamber.cluster import cert_manager, chart_names
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import cert_manager
 from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
 from blinkchamber.cluster.release_listing import PART_OF, PORTS
 from blinkchamber.conformance import cluster

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.conformance import cluster, exposure
 from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
 from chaosblink.platforms import Target

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release import NAMESPACE, Release
 from blinkchamber.components.identity import Identity
 from blinkchamber.conformance import cluster

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster.values import of_release, suite_image
+from blinkchamber.cluster.values import read_deployed, suite_image
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.conformance.exposure import does_not_apply
@@ -101,7 +101,7 @@ def mounted(target: Target, kubectl: Kubectl, storage: dict[str, Any]) -> Iterat
     namespace = f"chaosblink-storage-{secrets.token_hex(3)}"
     kubectl("create", "namespace", namespace)
     try:
-        made = Volume(kubectl, namespace, suite_image(of_release(cluster.of(target).api)))
+        made = Volume(kubectl, namespace, suite_image(read_deployed(cluster.of(target).api)))
         made.claim()
         made.mount()
         yield made

@@ -15,8 +15,8 @@ from blinkchamber.chart import capacity
 from blinkchamber.chart.capacity import PARTS, Machine
 from blinkchamber.cli import deploy
 from blinkchamber.cluster import release
+from blinkchamber.lifecycle import platform_life
 from blinkchamber.local.layout import load_values
-from blinkchamber.runs import platform_life
 from chaosblink.history import MACHINE, Event
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.platforms import PlatformError

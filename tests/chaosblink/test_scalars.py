@@ -72,7 +72,7 @@ def test_a_platform_file_gives_each_key_its_type(tmp_path, port):
     ],
 )
 def test_an_option_takes_a_duration(group, command, flag, monkeypatch):
-    monkeypatch.setattr("blinkchamber.cluster.cluster_life.whose", lambda _: "none")
+    monkeypatch.setattr("blinkchamber.lifecycle.cluster_life.kind_cluster_owner", lambda _: "none")
     with group.commands[command].make_context(command, [flag, "1m30s"]) as context:
         assert context.params[flag.strip("-").replace("-", "_")] == 90
     for wrong in ("soon", "nan", "-1"):

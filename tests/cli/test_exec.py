@@ -13,7 +13,8 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
-from blinkchamber.local.layout import Layout, environment, load_values
+from blinkchamber.local.environment import environment
+from blinkchamber.local.layout import Layout, load_values
 from chaosblink.cli import main
 from chaosblink.system.locations import PLATFORM
 

@@ -17,8 +17,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.components import ALL
-from blinkchamber.local.certificates import Authority
 from chaosblink.components.entry import CA
 from tests.clients.every_client import PORT, clients
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.runs.extras import PlatformExtras
+from blinkchamber.rounds.extras import PlatformExtras
 from chaosblink.clients.address_book import current, follow, read_book, update_instances
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import Spec

@@ -132,7 +132,7 @@ def test_packet_loss_drops_its_share(pair):
 def test_a_one_way_partition_lets_packets_out_but_not_in(pair):
     with active(pair, "isolate", outbound=False), socket.socket(type=socket.SOCK_DGRAM) as receiver:
         assert arrived(pair, pair.victim, 50) == 0
-        receiver.bind((network.host(pair.layout), 0))
+        receiver.bind((network.host_address(pair.layout), 0))
         receiver.settimeout(10)
         script = "echo out >/dev/udp/{}/{}".format(*receiver.getsockname())
         subprocess.run([*network.entering(pair.victim.node), "bash", "-c", script], check=True)

@@ -12,8 +12,8 @@ import pytest
 from chaoslib.exceptions import InterruptExecution
 
 from blinkchamber import probes
-from blinkchamber.cluster import move_to_worker
-from blinkchamber.runs.extras import PlatformExtras
+from blinkchamber.cluster import move_to_worker, placement
+from blinkchamber.rounds.extras import PlatformExtras
 from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
 from chaosblink.injection.journal import ROUND
@@ -60,9 +60,9 @@ def test_a_leader_that_stays_there_ends_the_experiment(killed: list[str], monkey
 def test_the_control_plane_is_known_without_the_driver_of_node_faults(node, on_a_worker, monkeypatch):
     labels = {"first": {"node-role.kubernetes.io/control-plane": ""}, "second": {}}
     api = SimpleNamespace(ask=lambda _, path: {"metadata": {"labels": labels[path.rpartition("/")[2]]}})
-    monkeypatch.setattr(probes, "open_target", lambda: SimpleNamespace(api=api))
-    monkeypatch.setattr(probes, "in_cluster", lambda _: True)
-    monkeypatch.setattr(probes, "resolve", lambda *_: [SimpleNamespace(name="edge-0", node=node)])
+    monkeypatch.setattr(placement, "open_target", lambda: SimpleNamespace(api=api))
+    monkeypatch.setattr(placement, "in_cluster", lambda _: True)
+    monkeypatch.setattr(placement, "resolve", lambda *_: [SimpleNamespace(name="edge-0", node=node)])
     assert probes.on_a_worker("edge/*") is on_a_worker
 
 

@@ -15,8 +15,8 @@ from chaoslib.experiment import run_experiment
 from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
+from blinkchamber.lifecycle import platform_life
 from blinkchamber.local.target import refuse_while_held
-from blinkchamber.runs import platform_life
 from chaosblink import actions, activities, controls
 from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal

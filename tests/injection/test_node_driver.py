@@ -12,7 +12,7 @@ from typing import Any
 import psutil
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.node_driver import launch, nodes
 from blinkchamber.node_driver.nodes import Container, Engine, of_cluster
@@ -241,13 +241,13 @@ def test_a_node_fault_refuses_arguments_of_other_faults(cluster: Any) -> None:
 
 
 def test_without_a_driver_node_faults_are_not_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(chart_names.HOST, raising=False)
+    monkeypatch.delenv(chart_names.NODE_DRIVER_VARIABLE, raising=False)
     target = object.__new__(ReleaseTarget)
     assert all("kind cluster's host" in target.cannot(fault) for fault in ("node-isolate", "node-kill", "node-pause"))
     assert target.cannot("kill") == ""
     with pytest.raises(PlatformError, match="kind cluster's host"):
         target.host()
-    monkeypatch.setenv(chart_names.HOST, "198.19.0.1")
+    monkeypatch.setenv(chart_names.NODE_DRIVER_VARIABLE, "198.19.0.1")
     assert [target.cannot(fault) for fault in ("node-isolate", "node-kill", "node-pause")] == ["", "", ""]
 
 

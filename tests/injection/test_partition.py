@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from blinkchamber.local import knocks
+from blinkchamber.local import reachability
 from blinkchamber.node_driver.nodes import Container, Machine, Nodes, Uplink
 from chaosblink.faults.effect import FaultError, snapshot
 from chaosblink.injection import driver
@@ -83,9 +83,9 @@ def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int,
 def test_a_local_platform_tells_which_instances_answer(pod: int) -> None:
     source = Instance("a", "redis", 0, HERE, 9, f"cut-{os.getpid()}-pod")
     others = [Instance("b", "redis", 0, THERE, 9, "")]
-    assert knocks.answering(others, 1.0, source) == ["b"]
+    assert reachability.answering(others, 1.0, source) == ["b"]
     Uplink().cut(pod, inbound=True, outbound=False)
-    assert not knocks.answering(others, source=source)
+    assert not reachability.answering(others, source=source)
     assert Path("/proc/self/ns/net").readlink() != Path(f"/proc/{pod}/ns/net").readlink()
 
 

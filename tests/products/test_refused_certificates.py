@@ -14,7 +14,7 @@ import psycopg
 import pytest
 from redis.exceptions import ConnectionError as NoConnection
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from chaosblink.components.tls import TRUSTED_CA, trust
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.redis import server as redis

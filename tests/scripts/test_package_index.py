@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from chaosblink.system import pip_settings
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.cluster.chart_names import kept
+from blinkchamber.chart.chart_names import kind_cache
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import for_tools
 from chaosblink.system.locations import PLATFORM
@@ -38,7 +38,7 @@ class HelmError(PlatformError):
 @cache
 def program() -> str:
     """Return the path of Helm 4, from PATH or from kind's cache; PlatformError if there is none."""
-    for found in filter(None, (shutil.which("helm"), shutil.which("helm", path=str(kept() / "bin")))):
+    for found in filter(None, (shutil.which("helm"), shutil.which("helm", path=str(kind_cache() / "bin")))):
         said = subprocess.run([found, "version", "--short"], capture_output=True, text=True, check=False).stdout
         if (major := re.match(r"v(\d+)", said)) and int(major[1]) >= OLDEST:
             return found

@@ -2,28 +2,24 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import time
 from contextlib import ExitStack
 from pathlib import Path
 
 import psutil
-from chaoslib.exceptions import ActivityFailed
 
-from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
-from blinkchamber.clients.restore import Backups, read_restored
+from blinkchamber.backups.restore import PORTS as RESTORED_PORTS
+from blinkchamber.backups.restore import Backups, read_restored
+from blinkchamber.cluster import placement
 from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import failing
 from chaosblink.clients.spec import read_spec
 from chaosblink.clients.stores.final_reads import stores
 from chaosblink.history import RESTORED, write_lines
 from chaosblink.injection.journal import ROUND, mark
-from chaosblink.platforms import in_cluster, open_target
-from chaosblink.platforms.selectors import resolve
+from chaosblink.platforms import open_target
 from chaosblink.waiting import until
-
-logger = logging.getLogger("chaostoolkit")
 
 __all__ = ["alert_comes", "alert_ends", "backed_up", "on_a_worker", "restored"]
 
@@ -87,14 +83,4 @@ def on_a_worker(victim: str) -> bool:
 
     The loss of the control plane would also hit the cluster's own leader, which is another fault.
     """
-    from chaosblink.platforms.kubernetes import changes
-
-    with failing():
-        target = open_target()
-        if not in_cluster(target):
-            raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
-        placed = [each for each in resolve(target, victim) if each.node]
-        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
-    if unsuitable:
-        logger.warning(f"{', '.join(unsuitable)} ({victim}) is on the control plane; kill it so that another one leads")
-    return not unsuitable
+    return placement.on_a_worker(victim)

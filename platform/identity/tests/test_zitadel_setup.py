@@ -17,10 +17,10 @@ import httpx
 import pytest
 from standin_servers import Platform
 
+from blinkchamber.chart import secret_files
 from blinkchamber.clients.credentials import PATH
 from blinkchamber.clients.zitadel_setup import Order, Setup, _guest_setup, in_days
 from blinkchamber.conformance.scratch import ScratchVault, vaults
-from blinkchamber.local import secret_files
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import minimal

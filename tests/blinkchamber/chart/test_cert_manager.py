@@ -6,8 +6,8 @@ import base64
 
 from cloudcoil.models.cert_manager.v1 import Certificate, Issuer
 
+from blinkchamber.chart.chart_names import VAULT_INIT
 from blinkchamber.cluster import cert_manager, generated
-from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms.kubernetes.api import Api
 from tests.support.chart.kept import Kept

@@ -17,7 +17,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from chaosblink.waiting import until
 from tests.support.chart.ports import reserved_port
 from tests.support.chart.running_edge import running_edge

@@ -8,9 +8,10 @@ import pytest
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, defaults, means_itself, of_options, webhook_host
 from blinkchamber.cluster.release import values as for_cluster
-from blinkchamber.local.layout import Layout, environment, load_values
+from blinkchamber.lifecycle.platform_life import unreachable_webhook
+from blinkchamber.local.environment import environment
+from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
-from blinkchamber.runs.platform_life import unreachable_webhook
 from chaosblink.platforms import PlatformError
 
 

@@ -13,11 +13,11 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
 from blinkchamber import helm
+from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.chart_names import VAULT_INIT
 from blinkchamber.cluster import generated, vault_product
-from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.cluster.images import unused as left_out
 from blinkchamber.cluster.release import Release, images, values
-from blinkchamber.local.certificates import Authority
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing, of_context

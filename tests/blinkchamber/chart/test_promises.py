@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.chart.chart_names import STARTS_AS_ROOT
 from blinkchamber.cluster import generated
-from blinkchamber.cluster.chart_names import STARTS_AS_ROOT
 from blinkchamber.locations import CHART
 from tests.support.chart.objects import Objects, container, env, of_kind, pod_templates
 

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.locations import CHART
 from tests.support.chart.objects import Render, env, pod_templates
 from tests.support.kubernetes.fake_api import STOPS_WITHIN_S

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import complete, merged
 from blinkchamber.clients.zitadel_setup import BCRYPT_COST
-from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from chaosblink.system import yaml_files
 from tests.support.chart.objects import Objects, env, of_kind, pod_templates

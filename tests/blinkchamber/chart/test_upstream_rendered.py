@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 
 from blinkchamber import helm
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster import chart_names, generated, layouts, zitadel
+from blinkchamber.cluster import generated, layouts, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from blinkchamber.locations import CHART
 from chaosblink.system import yaml_files

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.clients.mail import MailPath, compose, recognise
 from blinkchamber.clients.routes import MailRoute
-from blinkchamber.local.certificates import Authority
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.conformance import cluster, exposure
 from chaosblink.platforms import PlatformError

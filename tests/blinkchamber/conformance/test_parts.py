@@ -14,11 +14,11 @@ from typing import cast
 import filelock
 import pytest
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.conformance import job
 from blinkchamber.conformance import wire as tls
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.conformance.wire import fires, names, samples, wire
-from blinkchamber.local.certificates import Authority
 from chaosblink.judgement.verdicts import CONFORMANCE, judge
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.waiting import Timeout

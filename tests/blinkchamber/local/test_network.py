@@ -36,8 +36,8 @@ def test_an_address_range_in_use_is_skipped(more: list, first: str | None, monke
 
 
 def test_each_network_has_an_interface_of_its_own() -> None:
-    legs = [network.host_leg(Layout("x", load_values(), prefix, True)) for prefix in ("198.18.7", "198.19.207")]
+    legs = [network.host_interface(Layout("x", load_values(), prefix, True)) for prefix in ("198.18.7", "198.19.207")]
     assert legs[0] == "blink7"  # as in earlier releases
     assert legs[0] != legs[1]
-    longest = network.host_leg(Layout("x", load_values(), "198.19.255", True))
+    longest = network.host_interface(Layout("x", load_values(), "198.19.255", True))
     assert len(longest) <= 15

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
 from blinkchamber.local import network
-from blinkchamber.local.layout import EDGE_HOST, REDIS_HOST, Layout, enter, environment, hosts, load_values
+from blinkchamber.local.environment import enter, environment, hosts
+from blinkchamber.local.layout import Layout, load_values
 
 HERE = Layout("two", load_values(), "198.18.7", namespaces=True)
 LOOPBACK = Layout("two", load_values(), "127.18.7", namespaces=False)
@@ -47,8 +49,8 @@ def test_a_partition_drops_everything_or_spares_the_runs_own_clients(monkeypatch
     scripts: list[str] = []
     monkeypatch.setattr(network, "_nft", lambda _, script: scripts.append(script))
     victim = HERE.instances("redis")[0]
-    network.cut(HERE, victim, inbound=True, outbound=True)
-    network.cut(HERE, victim, inbound=True, outbound=False, clients=False)
+    network.partition(HERE, victim, inbound=True, outbound=True)
+    network.partition(HERE, victim, inbound=True, outbound=False, clients=False)
     whole, spared = (script.splitlines() for script in scripts)
     assert [line.split(" cut ")[1].split(" counter")[0] for line in whole] == [
         f"ip daddr {victim.address}",

@@ -17,7 +17,8 @@ import yaml
 
 from blinkchamber.chart import zitadel_program
 from blinkchamber.local import zitadel
-from blinkchamber.local.layout import Layout, environment, load_values
+from blinkchamber.local.environment import environment
+from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
 from chaosblink.system.environment import minimal

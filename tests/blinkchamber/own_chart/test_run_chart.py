@@ -18,8 +18,8 @@ import yaml
 from click.testing import CliRunner
 
 from blinkchamber import helm
-from blinkchamber.cluster import cluster_life
 from blinkchamber.cluster.children import run_to_end
+from blinkchamber.lifecycle import cluster_life
 from blinkchamber.own_chart import cluster, faults, findings, images, installing, run
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
@@ -117,7 +117,7 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
     monkeypatch.setattr(cluster_life, "_script", made.script)
-    monkeypatch.setattr(cluster_life, "whose", lambda *_: "ours")
+    monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     monkeypatch.setattr(images, "kept", lambda: tmp_path)
     monkeypatch.setattr(cluster.Kind, "kubectl", lambda _, verb, *__: verb == "apply" and made.step(verb))
     monkeypatch.setattr(helm, "run", lambda verb, *_, **__: made.step(verb))

@@ -9,9 +9,9 @@ from contextlib import contextmanager
 import httpx
 import pytest
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local import preflight
-from blinkchamber.local.certificates import Authority
 from blinkchamber.own_chart import tokens
 from blinkchamber.own_chart.set_up import SetUp, as_text
 from chaosblink.components import tls

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.chart import secret_files
 from blinkchamber.conformance.scratch import ScratchVault, vaults
-from blinkchamber.local import secret_files
 from blinkchamber.locations import CHART
 from chaosblink.system.environment import minimal
 from chaosblink.waiting import until

@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.servers.certificates import Folders, Renewal, due, signed
 
 SERVERS = ("edge-0", "vault-0")

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import chart_names, release_listing
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import release_listing
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import upgrade
 from chaosblink.faults import pods
@@ -48,7 +49,7 @@ class Host:
 def host(cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch) -> Host:
     assert cluster
     made = Host(target)
-    monkeypatch.setenv(chart_names.HOST, "127.0.0.1")
+    monkeypatch.setenv(chart_names.NODE_DRIVER_VARIABLE, "127.0.0.1")
     monkeypatch.setattr(ReleaseTarget, "host", lambda _: made)
     monkeypatch.setattr(upgrade, "keep_contact", lambda _: None)
     return made

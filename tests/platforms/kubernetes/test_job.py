@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import cluster_life, release_suite, values
+from blinkchamber.cluster import release_suite, values
 from blinkchamber.cluster.release_suite import ReleaseJob, render
+from blinkchamber.lifecycle import cluster_life
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
@@ -45,7 +46,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
         applied = Applied()
         for module in (job, release_suite):
             monkeypatch.setattr(module, "Applier", lambda _: applied)
-        monkeypatch.setattr(values, "of_release", lambda _: {"images": {"suite": "suite:1"}})
+        monkeypatch.setattr(values, "read_deployed", lambda _: {"images": {"suite": "suite:1"}})
         yield made
 
 
@@ -244,7 +245,7 @@ def test_nothing_of_a_kind_cluster_stays_on_this_machine(monkeypatch: pytest.Mon
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     monkeypatch.setenv("CHAOSBLINK_TARGET", "kind")
     monkeypatch.setattr(cluster_life, "_script", lambda *_words: None)
-    monkeypatch.setattr(cluster_life, "whose", lambda *_: "ours")
+    monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     for kept in ("cluster-kind-x/secrets", "nodes-x/faults", "cluster-kind-other", "x"):
         (tmp_path / kept).mkdir(parents=True)
     cluster_life.Cluster("x", "kind").down()

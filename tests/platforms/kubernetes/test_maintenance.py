@@ -12,7 +12,8 @@ from chaoslib.exceptions import ActivityFailed
 from click.testing import CliRunner
 from kubernetes import client
 
-from blinkchamber.cluster import cluster_life, release_suite, values
+from blinkchamber.cluster import release_suite, values
+from blinkchamber.lifecycle import cluster_life
 from chaosblink.cli import main
 from chaosblink.history import MAINTENANCE, read_events
 from chaosblink.injection.journal import ROUND
@@ -73,7 +74,7 @@ def test_the_job_records_the_command_once_despite_lost_input_and_a_lost_answer(a
     applied, state = [], {"running": {}}
     for module in (job, release_suite):
         monkeypatch.setattr(module, "Applier", lambda _: SimpleNamespace(apply=applied.extend, remove=len))
-    monkeypatch.setattr(values, "of_release", lambda _: {"images": {"suite": "suite:1"}})
+    monkeypatch.setattr(values, "read_deployed", lambda _: {"images": {"suite": "suite:1"}})
     monkeypatch.setattr(cluster_life, "node_driver", lambda *_: nullcontext(""))
     monkeypatch.setattr(jobs, "fetch", lambda *_: [])
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release_suite import config_map, render
 from blinkchamber.cluster.values import settle
 from chaosblink.platforms import PlatformError

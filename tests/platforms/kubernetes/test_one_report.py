@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import after_faults, job
+from blinkchamber.lifecycle import cluster_life
 from blinkchamber.runs import suite_results
 from chaosblink.cli import main
 from chaosblink.experiments.options import Options

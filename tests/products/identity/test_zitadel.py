@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.clients import credentials, routes
-from blinkchamber.runs import forms_watch
+from blinkchamber.rounds import forms_watch
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.workload import login_path

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.locations import CHART
 from tests.support.chart.ports import reserved_port
 

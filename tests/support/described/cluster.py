@@ -10,9 +10,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.chart import vault_program
+from blinkchamber.chart import chart_names, vault_program
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster import chart_names
 from blinkchamber.helm import Helm
 from chaosblink.system import yaml_files
 from chaosblink.waiting import until
@@ -38,7 +37,7 @@ def kubectl(namespace: str, *words: str, stdin: str = "") -> str:
 
 
 def images() -> dict[str, str]:
-    return dict(line.split("=") for line in (chart_names.kept() / "images.env").read_text().split())
+    return dict(line.split("=") for line in (chart_names.kind_cache() / "images.env").read_text().split())
 
 
 def build(*wanted: str | Path, **variables: str) -> None:

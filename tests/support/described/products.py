@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from chaosblink.waiting import until
 from tests.support.described.cluster import NAME, apply, build, call, kubectl, put, secret
 
@@ -120,7 +120,7 @@ def install_etcd() -> None:
 
 def _recipe(name: str, version: str = "", download: Callable[[Path], None] | None = None) -> Path:
     """Return an image's Containerfile in a cached folder of its own, which also has the download."""
-    folder = chart_names.kept() / "products" / f"{name}{version}"
+    folder = chart_names.kind_cache() / "products" / f"{name}{version}"
     if not folder.exists():
         folder.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=folder.parent) as unfinished:

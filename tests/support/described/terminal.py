@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from chaosblink.platforms.kubernetes import names
 from chaosblink.system.locations import RUNS
 from tests.support.described import cluster
@@ -29,7 +29,7 @@ def mine(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureReques
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
-        patch.setenv("PATH", f"{Path(sys.executable).parent}:{chart_names.kept() / 'bin'}", prepend=":")
+        patch.setenv("PATH", f"{Path(sys.executable).parent}:{chart_names.kind_cache() / 'bin'}", prepend=":")
         try:
             cluster.create(getattr(request.module, "ONE_NODE", True))
             yield folder

@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from chaosblink import components
 from chaosblink.components.entry import CA
 from chaosblink.instances import FACTS, Instance, Service, authority

@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
-
-from blinkchamber.chart import capacity, stand_ins
-from blinkchamber.components import ALL, identity, vault
+from blinkchamber.components import identity, vault
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.components.redis import Redis, sentinels_have_password
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
 from chaosblink.platforms.interface import Target
-
-if TYPE_CHECKING:
-    from chaosblink.clients.extras import Extras
 
 
 def services(target: Target) -> Services:
@@ -54,35 +48,3 @@ def entrance(target: Target, name: str) -> tuple[str, int]:
 
 def _stated(*facts: str) -> dict[str, str]:
     return dict.fromkeys(facts, "yes")
-
-
-class ChartTarget(Target):
-    """A platform that was made from the chart's values."""
-
-    ours = True
-    component_classes = ALL
-
-    def extras(self) -> Extras:
-        """Return what a round does only on BlinkChamber."""
-        from blinkchamber.runs.extras import PlatformExtras  # the clients are slow to import
-
-        return PlatformExtras(self)
-
-    def services(self) -> Services:
-        return services(self)
-
-    def facts(self) -> dict[str, Any]:
-        from chaosblink.judgement.checkers.rounds import ADDED  # only a run needs the checkers
-
-        facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
-        facts["stand_ins"] = stand_ins.of(self) | stand_ins.SCRIPTS
-        if identity.runs_program(self.settings):  # only then is the use of the cache recorded
-            facts["records"] = list(ADDED)
-        return facts
-
-    def lighter(self) -> str:
-        parts = [f"{part}.enabled=false" for part in capacity.PARTS if self.settings.get(part, {}).get("enabled")]
-        return f"--set {','.join(parts)}" if parts else ""
-
-    def why_absent(self, component: str) -> str:
-        return capacity.why_absent(component, self.kind, self.settings)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.chart.chart_names import KIND_PREFIX, cluster_of, is_kind, kind_images_file
 from blinkchamber.cli.options import values_options
-from blinkchamber.cluster.chart_names import PREFIX, cluster_of, is_kind, kept_images
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import CommandLine
 from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
@@ -26,17 +26,17 @@ clear_errors = clear_errors_of("deploy-umbrella", "`status` shows what is left")
 
 def _context(_command: click.Context, _option: click.Parameter, given: str | None) -> str:
     """Return the given context, or else that of our kind cluster; PlatformError if another cluster has its name."""
-    from blinkchamber.cluster.cluster_life import whose
+    from blinkchamber.lifecycle.cluster_life import kind_cluster_owner
 
     if given is not None:
         return given
     name = os.environ.get("CHAOSBLINK_PLATFORM") or cluster_of(DEFAULT_CONTEXT)
     try:
-        whose(name)
+        kind_cluster_owner(name)
     except PlatformError as error:
         why = str(error).partition(": choose another name")[0]
-        raise PlatformError(f"{why}; to use it all the same, add --context {PREFIX}{name}") from None
-    return PREFIX + name
+        raise PlatformError(f"{why}; to use it all the same, add --context {KIND_PREFIX}{name}") from None
+    return KIND_PREFIX + name
 
 
 context_option = click.option(
@@ -75,7 +75,7 @@ def install(
     from blinkchamber.cluster.release import Release, values
 
     say = progress()
-    chosen = values(context, overrides, images or kept_images(context))
+    chosen = values(context, overrides, images or kind_images_file(context))
     release = Release(context, say)
     if upstream:
         products.install_all(release, chosen, allow_chaos, within, say)
@@ -92,7 +92,7 @@ def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, withi
     """Change values or images; all values given before stay, and so do TLS and the kinds of passwords."""
     from blinkchamber.cluster.release import Release, values
 
-    chosen = values(context, overrides, images or kept_images(context), upgrade=True)
+    chosen = values(context, overrides, images or kind_images_file(context), upgrade=True)
     Release(context, progress()).upgrade(chosen, within)
 
 

@@ -205,7 +205,7 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
     if options["pull_secret"] or options["also"]:
         raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
     api = connect(name)
-    image = image or values.suite_image(values.of_release(api))
+    image = image or values.suite_image(values.read_deployed(api))
     release_suite.allow(api, image, release_suite.command_options(name), nightly, progress())
 
 
@@ -234,7 +234,7 @@ def fetch(name: str, image: str) -> None:
     from chaosblink.platforms.kubernetes.api import connect
 
     with suppress(PlatformError):  # without a release, the engine takes the agents' image
-        image = image or values.suite_image(values.of_release(connect(name)))
+        image = image or values.suite_image(values.read_deployed(connect(name)))
     _engine(cluster_commands.fetch, name=name, image=image)
 
 

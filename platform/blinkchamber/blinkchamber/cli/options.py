@@ -103,7 +103,7 @@ def _overrides(
 
 def or_in_cluster(name: str, *arguments: str) -> None:
     """If the platform is in a cluster, run the same command there and exit with its exit code."""
-    from blinkchamber.cluster import cluster_life
+    from blinkchamber.lifecycle import cluster_life
 
-    if cluster := cluster_life.of(name):
+    if cluster := cluster_life.selected_cluster(name):
         sys.exit(cluster.carry_out([*arguments]))

@@ -42,10 +42,10 @@ def up(
 ) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
     from blinkchamber.chart.capacity import fitting_memory, here
-    from blinkchamber.cluster import cluster_life
-    from blinkchamber.runs.platform_life import bring_up
+    from blinkchamber.lifecycle import cluster_life
+    from blinkchamber.lifecycle.platform_life import bring_up
 
-    cluster = cluster_life.of(name)
+    cluster = cluster_life.selected_cluster(name)
     if all_parts:
         overrides = (json.dumps(fitting_memory("kind" if cluster else "local", here())), *overrides)
     if cluster:
@@ -66,7 +66,7 @@ def status(name: str, as_json: bool, within: float) -> None:
 
     Exit code 0 when every component is redundant, 1 when one is not, 2 when there is no platform.
     """
-    from blinkchamber.runs.platform_life import render_status, survey
+    from blinkchamber.lifecycle.status import render_status, survey
 
     or_in_cluster(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
     say = (lambda _: None) if as_json else progress()
@@ -93,10 +93,10 @@ def watch_live(name: str, seconds: float | None) -> None:
 @name_option
 def down(name: str) -> None:
     """Remove the platform with its processes, network and state, even if it is half dead."""
-    from blinkchamber.cluster import cluster_life
+    from blinkchamber.lifecycle import cluster_life
     from blinkchamber.local.bring_up import down as remove
 
-    cluster = cluster_life.of(name)
+    cluster = cluster_life.selected_cluster(name)
     if creator.current() not in ("", creator.of(cluster.state if cluster else state_of(name))):
         click.echo(f"nothing is removed, because this job has created no platform {name}")
         return
@@ -210,7 +210,7 @@ def restore_drill(name: str) -> None:
 
     Exit code 0 when they match, 1 when data is missing or unexpected.
     """
-    from blinkchamber.clients.restore_drill import restore_drill as drill
+    from blinkchamber.backups.restore_drill import restore_drill as drill
 
     right, target = True, open_target(name)
     with holding(target):

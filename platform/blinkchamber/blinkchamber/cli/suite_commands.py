@@ -136,9 +136,9 @@ def load(
 
 
 def _load_from_pods(name: str, workers: str, mix: str) -> None:
-    from blinkchamber.cluster import cluster_life
+    from blinkchamber.lifecycle import cluster_life
 
-    if not (cluster := cluster_life.of(name)):
+    if not (cluster := cluster_life.selected_cluster(name)):
         raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
     click.echo(cluster.load(workers, mix, progress()))
 

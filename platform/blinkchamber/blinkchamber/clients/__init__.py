@@ -1,1 +1,1 @@
-"""Clients of BlinkChamber's events, mail, backups and video application."""
+"""Clients of BlinkChamber's events, mail and video application, and the set-up of ZITADEL for them."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from blinkchamber.cluster import chart_names, generated
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import generated
 from chaosblink.platforms.kubernetes.api import Api, Json
 
 VERSION = "/apis/cert-manager.io/v1"

@@ -9,13 +9,12 @@ from itertools import chain
 
 from cryptography import x509
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names, secret_files
+from blinkchamber.chart.certificates import Authority
+from blinkchamber.chart.chart_names import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.components import ALL
 from blinkchamber.components.edge import Edge
 from blinkchamber.components.postgresql import PASSWORDS
-from blinkchamber.local import secret_files
-from blinkchamber.local.certificates import Authority
-from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.locations import CHART
 from chaosblink.components.entry import CA as CA_FILE
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing

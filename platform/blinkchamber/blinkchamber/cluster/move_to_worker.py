@@ -17,7 +17,7 @@ from typing import Any
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.types import Experiment
 
-from blinkchamber.probes import on_a_worker
+from blinkchamber.cluster.placement import on_a_worker
 from chaosblink import components
 from chaosblink.history import NOTHING_DONE
 from chaosblink.injection.driver import rollback

@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber import helm
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.capacity import fitting, here, said
+from blinkchamber.chart.chart_names import is_kind
 from blinkchamber.chart.chart_values import cheap, complete, laid_over, overridden, security_of, with_text_variables
 from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.chart.zitadel_program import refuse_unfit
-from blinkchamber.cluster import cert_manager, chart_names, generated, vault_product, zitadel
-from blinkchamber.cluster.chart_names import is_kind
+from blinkchamber.cluster import cert_manager, generated, vault_product, zitadel
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
 from blinkchamber.components.identity import runs_program

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from blinkchamber.cluster import chart_names, layouts, watched
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import layouts, watched
 from blinkchamber.cluster.layouts import Layout
 from blinkchamber.components import ALL
 from chaosblink.instances import Instance, PlatformError

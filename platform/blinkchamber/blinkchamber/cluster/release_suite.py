@@ -11,7 +11,8 @@ from typing import Any
 
 import yaml
 
-from blinkchamber.cluster import chart_names, values
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
@@ -33,7 +34,7 @@ NAMES = {
     "stranger": chart_names.STRANGER,
     "identity": chart_names.IDENTITY,
     "injector": chart_names.INJECTOR,
-    "variables": {chart_names.HOST: ""},
+    "variables": {chart_names.NODE_DRIVER_VARIABLE: ""},
     "volumes": {
         "secrets": {"secret": {"secretName": chart_names.SECRETS, "defaultMode": 0o400}},
         "ca": {"configMap": {"name": chart_names.CA}},
@@ -155,9 +156,9 @@ class ReleaseJob(Job):
         `workers` is the number of a run's worker pods, and `beside` the Job whose node this one must share.
         """
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
-        found = values.of_release(api)
+        found = values.read_deployed(api)
         image = values.suite_image(found)
-        variables = {chart_names.HOST: host} | ({WORKER_PODS: str(workers)} if workers else {})
+        variables = {chart_names.NODE_DRIVER_VARIABLE: host} | ({WORKER_PODS: str(workers)} if workers else {})
         variables |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
         pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
         granted = []

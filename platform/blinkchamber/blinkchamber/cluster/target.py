@@ -9,10 +9,10 @@ from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any, NoReturn
 
-from blinkchamber.chart import capacity
-from blinkchamber.chart.description import ChartTarget
-from blinkchamber.cluster import chart_names, values
-from blinkchamber.cluster.chart_names import FROM_HOST
+from blinkchamber.chart import capacity, chart_names
+from blinkchamber.chart.chart_names import FROM_HOST
+from blinkchamber.chart_target import ChartTarget
+from blinkchamber.cluster import values
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
 from blinkchamber.cluster.release_suite import command_options, guard
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
@@ -96,7 +96,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     @cached_property
     def settings(self) -> dict[str, Any]:  # type: ignore[override]
         """The release's values."""
-        return values.mounted() if in_pod() else values.of_release(self.api)
+        return values.mounted() if in_pod() else values.read_deployed(self.api)
 
     @property
     def ca_file(self) -> Path:
@@ -148,7 +148,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def cannot(self, fault: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
-        if fault.startswith(FROM_HOST) and not os.environ.get(chart_names.HOST):
+        if fault.startswith(FROM_HOST) and not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
             return f"{fault} needs a driver on a kind cluster's host: use chaosblink run --target kind there"
         if fault == "slow-disk":
             return f"{fault} needs a local platform"
@@ -158,10 +158,12 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def host(self) -> Agent:
         """Return the driver of node faults on this kind cluster's host; PlatformError if there is none."""
-        if not os.environ.get(chart_names.HOST):
+        if not os.environ.get(chart_names.NODE_DRIVER_VARIABLE):
             raise PlatformError("this run has no driver on a kind cluster's host")
         if "" not in self._agents:
-            self._agents[""] = Agent("this cluster's host", os.environ[chart_names.HOST], self.credentials())
+            self._agents[""] = Agent(
+                "this cluster's host", os.environ[chart_names.NODE_DRIVER_VARIABLE], self.credentials()
+            )
         return self._agents[""]
 
     def account_token(self, namespace: str, account: str, pod: tuple[str, str] = ("", "")) -> str:

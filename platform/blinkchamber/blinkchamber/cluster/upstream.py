@@ -10,12 +10,13 @@ from typing import Any
 import httpx
 
 from blinkchamber import helm
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import complete, laid_over, merged
-from blinkchamber.cluster import chart_names, vault_product, zitadel
+from blinkchamber.cluster import vault_product, zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret, serves
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import PART_OF
-from blinkchamber.cluster.values import of_release
+from blinkchamber.cluster.values import read_deployed
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.kubernetes.allowing import existing
@@ -73,7 +74,7 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
     else:
         platform.install(laid_over(replaced(), chosen), allow_chaos, within)
     install(context, True, within, progress)
-    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(platform.api, of_release(platform.api), within)}")
+    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(platform.api, read_deployed(platform.api), within)}")
 
 
 def install(context: str, after: bool, within: int, progress: Progress) -> None:

@@ -10,8 +10,8 @@ from functools import lru_cache, reduce
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import laid_over, merged
-from blinkchamber.cluster import chart_names
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.allowing import existing
@@ -20,7 +20,7 @@ from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import yaml_files
 
 
-def of_release(api: Api) -> dict[str, Any]:
+def read_deployed(api: Api) -> dict[str, Any]:
     """Return the values of the deployed release, with the user's credentials; PlatformError if there is none."""
     selector = f"owner=helm,name={chart_names.RELEASE},status=deployed"
     found = api.ask("list Helm's secrets", f"{CORE}/secrets", labelSelector=selector)["items"]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from blinkchamber.chart.chart_names import is_kind
 from blinkchamber.chart.chart_values import Values, complete, laid_over
-from blinkchamber.cluster.chart_names import is_kind
 from blinkchamber.cluster.release_listing import PART_OF
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing

@@ -7,8 +7,8 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from blinkchamber.chart import zitadel_clients
-from blinkchamber.cluster import chart_names, generated
+from blinkchamber.chart import chart_names, zitadel_clients
+from blinkchamber.cluster import generated
 from blinkchamber.cluster.release_suite import render
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError

@@ -6,10 +6,11 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import job
+from blinkchamber.lifecycle import cluster_life
+from blinkchamber.lifecycle.platform_life import REDUNDANT_WITHIN
+from blinkchamber.lifecycle.status import survey
 from blinkchamber.runs import suite_results
-from blinkchamber.runs.platform_life import REDUNDANT_WITHIN, survey
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
@@ -19,7 +20,7 @@ def step(
     name: str, options: Options, wanted: bool | None, progress: job.Progress
 ) -> Callable[[Target, Path], None] | None:
     """Return the run's last step, if it has one. `wanted` is None if the user has left that to the options."""
-    in_cluster = cluster_life.of(name) or names.in_pod()
+    in_cluster = cluster_life.selected_cluster(name) or names.in_pod()
     if wanted and in_cluster:
         raise PlatformError("in a cluster, run `chaosblink conformance` first, and then use --include conformance")
     if wanted and options.find_load:

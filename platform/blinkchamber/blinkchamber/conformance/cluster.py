@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 import httpx
 import pexpect
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.components.tls import lenient
 from chaosblink.instances import PlatformError
@@ -119,7 +119,7 @@ Where = tuple[str, str]
 
 def program() -> str:
     """Return the path of kubectl, from PATH or from the local kind cluster; PlatformError if there is none."""
-    found = shutil.which("kubectl") or shutil.which("kubectl", path=str(chart_names.kept() / "bin"))
+    found = shutil.which("kubectl") or shutil.which("kubectl", path=str(chart_names.kind_cache() / "bin"))
     if not found:
         raise PlatformError("missing program: kubectl, on PATH")
     return found

@@ -12,8 +12,8 @@ from typing import Any
 
 import httpx
 
+from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.release import rendered
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.components.vault import HOST

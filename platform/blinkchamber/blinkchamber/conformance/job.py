@@ -12,14 +12,14 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
+from blinkchamber.lifecycle import cluster_life
+from blinkchamber.lifecycle.platform_life import running_platform
 from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suite_results
-from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
 from chaosblink.judgement.checkers.facts import What, is_about
 from chaosblink.judgement.deciding.outcome import decide
@@ -81,7 +81,7 @@ def run_conformance(
     verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
     """
     chosen, workers = suites(names), WORKERS if workers is None else workers
-    if cluster := cluster_life.of(name):
+    if cluster := cluster_life.selected_cluster(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         suite_results.remember(name, "conformance", None)
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
@@ -93,7 +93,7 @@ def run_conformance(
                 code = code or decide(into).code
         return code
     with ExitStack() as held:
-        target = held.enter_context(at_hand(name, overrides, keep, progress))
+        target = held.enter_context(running_platform(name, overrides, keep, progress))
         held.enter_context(shared(target))
         if target.kind == "kubernetes":  # only the cluster's lease excludes runs from other machines
             held.enter_context(target.hold())
@@ -109,9 +109,9 @@ def run_soak(
 ) -> int:
     """Send a large number of `SOAKED` during a series of kills; same exit codes as `run_conformance`."""
     command = ["soak", f"--{what}={number}", f"--seed={seed}"]
-    if cluster := cluster_life.of(name):
+    if cluster := cluster_life.selected_cluster(name):
         return cluster.run(command, overrides, keep, progress)[0]
-    with at_hand(name, overrides, keep, progress) as target:
+    with running_platform(name, overrides, keep, progress) as target:
         again = " ".join(["chaosblink", *command, target.options]).rstrip()
         options = ["-n0", f"--soak={number}", f"--seed={seed}"]
         return _try(target, "soak", [SUITES / SOAKED[what] / "test_soak.py"], options, again, writings_at_hand)
@@ -122,7 +122,7 @@ def run_procedures(name: str, only: str) -> int:
 
     `only` is an expression for pytest's -k; empty runs all.
     """
-    if not cluster_life.of(name):
+    if not cluster_life.selected_cluster(name):
         raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
     suite_results.remember(name, "procedures", None)
     cluster.program()

@@ -16,8 +16,8 @@ from typing import Any
 
 import httpx
 
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.local import preflight
-from blinkchamber.local.certificates import Authority
 from blinkchamber.locations import CHART
 from chaosblink.system.environment import minimal
 from chaosblink.system.state import write_private

@@ -13,7 +13,7 @@ from pathlib import Path
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
-from blinkchamber.local.certificates import Authority
+from blinkchamber.chart.certificates import Authority
 
 WITHIN_S = 5.0
 OLD = "ALL:@SECLEVEL=0"

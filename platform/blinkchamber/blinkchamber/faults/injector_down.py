@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.faults import scale
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.pods import Departures, delete, workloads

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from blinkchamber.cluster.chart_names import WHOLE_NODE
+from blinkchamber.chart.chart_names import WHOLE_NODE
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults import Traits
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim

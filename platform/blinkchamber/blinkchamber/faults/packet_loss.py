@@ -15,7 +15,7 @@ from chaosblink.platforms.hosts import rules
 
 class _BridgePort(LocalNetwork):
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
-        self._lose = partial(network.lose, self._target.layout, self.instance, percent)
+        self._lose = partial(network.lose_packets, self._target.layout, self.instance, percent)
 
     def apply(self) -> Span:
         asked = time.monotonic_ns()
@@ -23,7 +23,7 @@ class _BridgePort(LocalNetwork):
         return Span(asked, time.monotonic_ns())
 
     def undo(self) -> None:
-        network.mend(self._target.layout, self.instance, network.LOSS)
+        network.heal(self._target.layout, self.instance, network.LOSS)
 
     def left(self) -> list[str]:
         return [] if self.dropped() is None else [f"{self.instance.name} still loses packets"]

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import hvac
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import scale
 from chaosblink import components

@@ -17,12 +17,13 @@ import filelock
 import psutil
 
 from blinkchamber import creator
-from blinkchamber.chart import vault_program
+from blinkchamber.chart import secret_files, vault_program
+from blinkchamber.chart.certificates import Authority
 from blinkchamber.chart.chart_values import laid_over
 from blinkchamber.chart.zitadel_clients import needs_set_up
-from blinkchamber.local import network, preflight, secret_files, unpacked, zitadel
-from blinkchamber.local.certificates import Authority
-from blinkchamber.local.layout import COMPONENTS, Layout, environment, hosts, run_as
+from blinkchamber.local import network, preflight, unpacked, zitadel
+from blinkchamber.local.environment import environment, hosts, run_as
+from blinkchamber.local.layout import COMPONENTS, Layout
 from blinkchamber.local.supervisor import Supervisor, configure
 from blinkchamber.local.target import (
     LocalTarget,

@@ -17,17 +17,15 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import psutil
 
+from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.system.environment import minimal
 from chaosblink.system.state import state_root
-
-if TYPE_CHECKING:
-    from blinkchamber.local.layout import Layout
 
 TABLE = "bridge chaosblink"
 LOSS = " loss"
@@ -119,12 +117,12 @@ def claim(prefix: str) -> bool:
 
 def create(layout: Layout) -> None:
     """Create the bridge, a namespace per instance, and the host's interface to it; the /24 is already claimed."""
-    fabric, leg = fabric_name(layout), host_leg(layout)
+    fabric, leg = bridge_namespace(layout), host_interface(layout)
     _ip_batch(
         f"netns add {fabric}",
         f"link add {leg} type veth peer name host netns {fabric}",
         f"link set {leg} alias {_mark(layout)}",
-        f"address add {host(layout)}/24 dev {leg}",
+        f"address add {host_address(layout)}/24 dev {leg}",
         f"link set {leg} up",
     )
     _ip_batch("link add bridge type bridge forward_delay 0", "link set bridge up", *_joins("host"), node=fabric)
@@ -144,12 +142,12 @@ def _joins(port: str) -> tuple[str, str]:
 
 def destroy(layout: Layout) -> None:
     """Remove what `create` made, even if it was interrupted; no error for anything that is already gone."""
-    leg = host_leg(layout)
+    leg = host_interface(layout)
     addresses = [f"link delete {leg}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
     for command in (
         *(f"netns delete {instance.node}" for instance in layout.instances()),
         *(addresses if leg not in _legs_of_others(layout) else ()),
-        f"netns delete {fabric_name(layout)}",
+        f"netns delete {bridge_namespace(layout)}",
     ):
         with contextlib.suppress(PlatformError):
             _ip(*command.split())
@@ -179,7 +177,7 @@ def taken(layout: Layout) -> list[str]:
     return [instance.node for instance in layout.instances() if inode(instance.node)]
 
 
-def fabric_name(layout: Layout) -> str:
+def bridge_namespace(layout: Layout) -> str:
     """Return the name of the namespace that holds the bridge."""
     return f"{layout.name}-fabric"
 
@@ -189,12 +187,12 @@ def stands(name: str) -> bool:
     return inode(f"{name}-fabric") != 0
 
 
-def host(layout: Layout) -> str:
+def host_address(layout: Layout) -> str:
     """Return the host's address in the instances' network, which the run's clients use."""
     return f"{layout.prefix}.254"
 
 
-def host_leg(layout: Layout) -> str:
+def host_interface(layout: Layout) -> str:
     """Return the name of the host's interface into the bridge, of at most 15 characters."""
     return LEG + layout.prefix.removeprefix("198.18.").replace(".", "-")
 
@@ -210,21 +208,21 @@ def inode(node: str) -> int:
     return place.stat().st_ino if place.exists() else 0
 
 
-def cut(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
+def partition(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
     """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
-    spared = "" if clients else host(layout)
+    spared = "" if clients else host_address(layout)
     drops = [rules.on_bridge(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
     _add(layout, drops, instance.name)
 
 
-def lose(layout: Layout, instance: Instance, percent: int) -> None:
+def lose_packets(layout: Layout, instance: Instance, percent: int) -> None:
     """Drop and count a random share of the frames to and from an instance."""
     drops = [rules.on_bridge(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
     _add(layout, drops, instance.name + LOSS)
 
 
 def _add(layout: Layout, drops: list[str], comment: str) -> None:
-    _nft(fabric_name(layout), "\n".join(f'add rule {TABLE} cut {drop} comment "{comment}"' for drop in drops))
+    _nft(bridge_namespace(layout), "\n".join(f'add rule {TABLE} cut {drop} comment "{comment}"' for drop in drops))
 
 
 def nft(instance: Instance, script: str) -> str:
@@ -232,20 +230,25 @@ def nft(instance: Instance, script: str) -> str:
     return _run([*entering(instance.node), "nft", "-f", "-"], script)
 
 
+def run_shell(instance: Instance, commands: str) -> str:
+    """Run shell commands in an instance's own namespace, and return their output."""
+    return _run([*entering(instance.node), "sh"], commands).strip()
+
+
 def routes(instance: Instance) -> str:
     """Return the routing table of an instance."""
     return _ip("-netns", instance.node, "route")
 
 
-def mend(layout: Layout, instance: Instance, kind: str = "") -> None:
+def heal(layout: Layout, instance: Instance, kind: str = "") -> None:
     """Remove every rule that `cut` added for an instance; with the kind `LOSS`, those of `lose`."""
-    mending(layout, instance, kind)()
+    prepare_heal(layout, instance, kind)()
 
 
-def mending(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
+def prepare_heal(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
     """Look up the rules that `mend` removes, and return the function that removes them all in one step."""
     script = "\n".join(f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, kind))
-    return partial(_nft, fabric_name(layout), script) if script else lambda: None
+    return partial(_nft, bridge_namespace(layout), script) if script else lambda: None
 
 
 def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
@@ -259,7 +262,9 @@ def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
 
 
 def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
-    listing = json.loads(_run([*entering(fabric_name(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"]))
+    listing = json.loads(
+        _run([*entering(bridge_namespace(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"])
+    )
     found = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
     return [rule for rule in found if rule.get("comment") == instance.name + kind]
 

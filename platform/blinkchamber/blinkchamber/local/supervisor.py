@@ -17,7 +17,8 @@ import jinja2
 import psutil
 from supervisor.xmlrpc import Faults, SupervisorTransport
 
-from blinkchamber.local.layout import Layout, becoming, enter, environment
+from blinkchamber.local.environment import becoming, enter, environment
+from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.system.environment import minimal
 from chaosblink.system.locations import PLATFORM

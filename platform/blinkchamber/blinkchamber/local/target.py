@@ -14,10 +14,11 @@ from typing import IO, Any
 
 import psutil
 
-from blinkchamber.chart.description import ChartTarget
-from blinkchamber.cluster.chart_names import WHOLE_NODE
-from blinkchamber.local import knocks, network
-from blinkchamber.local.layout import Layout, enter, environment
+from blinkchamber.chart.chart_names import WHOLE_NODE
+from blinkchamber.chart_target import ChartTarget
+from blinkchamber.local import network, reachability
+from blinkchamber.local.environment import enter, environment
+from blinkchamber.local.layout import Layout
 from blinkchamber.local.supervisor import Supervisor
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance, Lifetime, PlatformError
@@ -217,15 +218,15 @@ class LocalTarget(ChartTarget):
     def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         if refusal := self.cannot("isolate"):
             raise PlatformError(refusal)
-        network.cut(self.layout, instance, inbound, outbound, clients)
+        network.partition(self.layout, instance, inbound, outbound, clients)
 
     def rejoin(self, instance: Instance) -> None:
         if self.layout.namespaces:
-            network.mend(self.layout, instance)
+            network.heal(self.layout, instance)
 
     def rejoining(self, instance: Instance) -> Callable[[], None]:
         """Prepare `rejoin`, and return the function that finishes it within milliseconds."""
-        return network.mending(self.layout, instance)
+        return network.prepare_heal(self.layout, instance)
 
     def nft(self, instance: Instance, script: str) -> str:
         """Run nft in an instance's own namespace, and return its output."""
@@ -233,7 +234,7 @@ class LocalTarget(ChartTarget):
 
     def in_network(self, instance: Instance, commands: str) -> str:
         """Run shell commands in an instance's own namespace, and return their output."""
-        return network._run([*network.entering(instance.node), "sh"], commands).strip()
+        return network.run_shell(instance, commands)
 
     def has_own_network(self, _instance: Instance) -> bool:
         """Return whether each instance has a namespace."""
@@ -249,11 +250,11 @@ class LocalTarget(ChartTarget):
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the other instances that answer this one."""
         others = [each for each in self.instances() if each.node != instance.node]
-        return knocks.answering(others, source=instance) if self.layout.namespaces else []
+        return reachability.answering(others, source=instance) if self.layout.namespaces else []
 
     def hears_clients(self, instance: Instance, within: float) -> bool:
         """Return whether it answers the host. No forwarder is between them, so the answer is its own."""
-        return bool(knocks.answering([instance], within))
+        return bool(reachability.answering([instance], within))
 
     def cannot(self, fault: str) -> str:
         if fault.startswith(WHOLE_NODE):

@@ -12,7 +12,7 @@ from typing import Any
 
 from blinkchamber.chart import zitadel_clients, zitadel_program
 from blinkchamber.components.identity import runs_program
-from blinkchamber.local.layout import run_as
+from blinkchamber.local.environment import run_as
 from blinkchamber.local.target import LocalTarget
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import minimal

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import filelock
 
-from blinkchamber.cluster.chart_names import cluster_of
+from blinkchamber.chart.chart_names import cluster_of
 from blinkchamber.cluster.release_suite import guard
 from blinkchamber.node_driver.guardian import arm
 from blinkchamber.node_driver.nodes import Machine, Nodes, alone, open_nodes

@@ -9,7 +9,7 @@ from typing import Any
 
 import psutil
 
-from blinkchamber.cluster.chart_names import PREFIX
+from blinkchamber.chart.chart_names import KIND_PREFIX
 from blinkchamber.cluster.release import Release, overridden
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.nodes import Nodes
@@ -141,7 +141,7 @@ class PauseNode:
 
 def release_on(nodes: Nodes) -> Release:
     """Return the platform's release on the cluster of these nodes."""
-    return Release(f"{PREFIX}{nodes.name}", lambda _: None)
+    return Release(f"{KIND_PREFIX}{nodes.name}", lambda _: None)
 
 
 class UpgradeRelease:

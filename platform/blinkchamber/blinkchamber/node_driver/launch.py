@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import filelock
 
-from blinkchamber.cluster.chart_names import cluster_of, is_kind
+from blinkchamber.chart.chart_names import cluster_of, is_kind
 from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError

@@ -14,7 +14,7 @@ from typing import Any
 import filelock
 import psutil
 
-from blinkchamber.cluster.chart_names import kept
+from blinkchamber.chart.chart_names import kind_cache
 from chaosblink.injection.agent.node import Subject, Subjects
 from chaosblink.injection.agent.partition import Network, Partition, replace_table
 from chaosblink.platforms import Instance, Lifetime, PlatformError
@@ -114,7 +114,7 @@ class Engine:
 
 def of_cluster(cluster: str) -> Engine:
     """Return the engine that runs the nodes of a kind cluster; PlatformError if there is none here."""
-    cache = kept()
+    cache = kind_cache()
     if (cache / "nodes" / cluster).is_dir():
         files = {"CONTAINERS_CONF": cache / "containers.conf", "CONTAINERS_STORAGE_CONF": cache / "storage.conf"}
         engines = [Engine(cluster, "podman", {name: str(file) for name, file in files.items()})]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.chart import chart_names
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.faults import UpgradeRelease, release_on
 from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Machine, Nodes

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from kubernetes.config import kube_config
 
-from blinkchamber.cluster import cluster_life
-from blinkchamber.cluster.chart_names import PREFIX, kept
+from blinkchamber.chart.chart_names import KIND_PREFIX, kind_cache
 from blinkchamber.cluster.target import state_of
+from blinkchamber.lifecycle import cluster_life
 from blinkchamber.own_chart.images import Images, script
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import CONTEXT, TARGET
@@ -47,7 +47,7 @@ class Kind:
 
     @property
     def context(self) -> str:
-        return f"{PREFIX}{self.name}"
+        return f"{KIND_PREFIX}{self.name}"
 
     @property
     def kubeconfig(self) -> Path:
@@ -70,7 +70,7 @@ class Kind:
 
 def with_tools(path: str) -> str:
     """Return a PATH that begins with our cache, which has kubectl and Helm unless the user's will do."""
-    return f"{kept() / 'bin'}{os.pathsep}{path}"
+    return f"{kind_cache() / 'bin'}{os.pathsep}{path}"
 
 
 def fetch_helm() -> None:
@@ -86,7 +86,7 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
     Its name is random, so that no other cluster can be removed by mistake.
     """
     name = f"{prefix}-{secrets.token_hex(3)}"
-    kind = Kind(name, state_of(f"{PREFIX}{name}"), is_new=True)
+    kind = Kind(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
     kind.folder.mkdir(mode=0o700, parents=True)
     size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)]
     with _selected(kind):

@@ -8,8 +8,8 @@ import tarfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from blinkchamber.cluster import cluster_life
-from blinkchamber.cluster.chart_names import kept
+from blinkchamber.chart.chart_names import kind_cache
+from blinkchamber.lifecycle import cluster_life
 from blinkchamber.own_chart.planning import Plan
 from chaosblink.conformance.charts.objects import text
 from chaosblink.conformance.charts.release import Release
@@ -51,7 +51,7 @@ class Images:
     def hand_over(self, cluster: str) -> str:
         """Build what has changed, load everything into the nodes, and return the name of the suite's image."""
         script("the images cannot be built", _BUILD, "--name", cluster, *self.recipes.values())
-        tags = dict(line.split("=") for line in (kept() / "images.env").read_text().split())
+        tags = dict(line.split("=") for line in (kind_cache() / "images.env").read_text().split())
         pairs = [(tags[name], f"blinkchamber.test/{name}:local") for name in self.recipes if name != "suite"]
         pairs += [
             (str(Path(one).absolute()), "") if Path(one).is_file() else (one, full_name(one)) for one in self.local

@@ -1,1 +1,1 @@
-"""What a run does only on BlinkChamber."""
+"""Chaos runs on BlinkChamber, with the platform around them and the suites that join their report."""

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.cluster import cluster_life
-from blinkchamber.runs.platform_life import at_hand
+from blinkchamber.lifecycle import cluster_life
+from blinkchamber.lifecycle.platform_life import running_platform
 from chaosblink.experiments import experiment, resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
@@ -111,10 +111,10 @@ def hunt(
     """Hunt until no further round fits into the budget; return 1 if anything was found, else 0."""
     deadline, options = time.monotonic() + budget_s, Options(seed=seed).settled()
     experiments, chance = staged_experiments(store, progress), random.Random(options.seed)
-    if cluster_life.of(name):
+    if cluster_life.selected_cluster(name):
         raise PlatformError(f"{NEEDS_LOCAL}: use --target local")
     outcomes: list[Outcome] = []
-    with at_hand(name, overrides, keep, progress) as target:
+    with running_platform(name, overrides, keep, progress) as target:
         usable = _usable(experiments, target, sweeping, progress)
         attempts = sweep(usable[0].name, chance) if sweeping else through_stages(usable, chance)
         progress(f"hunting in {store} for {budget_s:g} s, seed {options.seed}")

@@ -8,9 +8,9 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from blinkchamber.cluster import cluster_life
+from blinkchamber.lifecycle import cluster_life
+from blinkchamber.lifecycle.platform_life import running_platform
 from blinkchamber.runs import suite_results
-from blinkchamber.runs.platform_life import at_hand
 from chaosblink.experiments import resolver
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
@@ -44,10 +44,10 @@ def run(
     check_options(options, earlier)
     if include and options.find_load:
         raise PlatformError("--find-load makes several runs: leave out --include")
-    if include and not cluster_life.of(name):
+    if include and not cluster_life.selected_cluster(name):
         raise PlatformError("--include needs a cluster: on a local platform, use --conformance")
     chosen = resolver.choose(options, complain=progress).experiments
-    if cluster := cluster_life.of(name):
+    if cluster := cluster_life.selected_cluster(name):
         if options.storm and (why := resolver.in_place("kubernetes", chosen).get(chosen[0].name)):
             raise PlatformError(f"{why}: use --target local")
         results = suite_results.latest(name, include)
@@ -69,7 +69,7 @@ def run(
     ):
         first, why = next(iter(refused.items()))
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
-    with at_hand(name, overrides, keep, progress) as target:
+    with running_platform(name, overrides, keep, progress) as target:
         last_step = partial(afterwards, target) if afterwards else None
         return on(target, chosen, options, progress, earlier, afterwards=last_step)
 

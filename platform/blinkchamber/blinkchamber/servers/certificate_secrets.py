@@ -8,7 +8,8 @@ from contextlib import suppress
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from blinkchamber.cluster import cert_manager, chart_names, generated
+from blinkchamber.chart import chart_names
+from blinkchamber.cluster import cert_manager, generated
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from chaosblink.platforms.kubernetes.changes import restart

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.clients.restore import Backups
-from blinkchamber.clients.restore_drill import Rows, restore_drill
+from blinkchamber.backups.restore import Backups
+from blinkchamber.backups.restore_drill import Rows, restore_drill
 from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import open_target
 from chaosblink.platforms.selectors import resolve

@@ -96,7 +96,7 @@ class PlatformExtras(Extras):
 
     @contextmanager
     def watching(self, component: str, folder: Path) -> Iterator[None]:
-        from blinkchamber.runs import cache_watch, forms_watch
+        from blinkchamber.rounds import cache_watch, forms_watch
 
         has_forms = runs_program(self.target.settings)
         forms = forms_watch.watched(routes.login_route(self.target), folder) if has_forms else nullcontext()
@@ -106,7 +106,7 @@ class PlatformExtras(Extras):
     def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
         """Read the monitoring and the events. Every server gets a log file, even if it has said nothing."""
         from blinkchamber.clients.events import event_reads
-        from blinkchamber.runs.monitored import monitored
+        from blinkchamber.rounds.monitored import monitored
 
         folder = Path(writers.folder)
         write_lines(folder / METRICS, monitored(self.target, experiment, since))

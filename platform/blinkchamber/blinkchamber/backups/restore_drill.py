@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from blinkchamber.clients.restore import Backups
+from blinkchamber.backups.restore import Backups
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.components.redis import Redis
 from blinkchamber.components.vault import Vault

@@ -1,29 +1,23 @@
-"""Bring a platform up to full redundancy and survey it: what `chaosblink up` and `status` show."""
+"""Brings a local platform up until every component is redundant, for `chaosblink up` or for the length of a run."""
 
 from __future__ import annotations
 
 import contextlib
 import json
 import os
-import sys
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any
-
-from rich.console import Console
-from rich.table import Table
 
 from blinkchamber.chart import capacity, chart_values
 from blinkchamber.components import ALL
 from blinkchamber.components.identity import runs_program
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
-from blinkchamber.local.network import host as host_address
+from blinkchamber.local.network import host_address
 from blinkchamber.local.preflight import check_system
 from blinkchamber.local.target import LocalTarget, refuse_while_held, state_of
 from chaosblink import components
-from chaosblink.platforms import Instance, PlatformError, Target, open_target
+from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import run_folder
 from chaosblink.system.interrupts import undisturbed
@@ -70,7 +64,9 @@ def unreachable_webhook(layout: Layout) -> str:
 
 
 @contextlib.contextmanager
-def at_hand(name: str, overrides: tuple[str, ...], keep: bool, progress: Callable[[str], None]) -> Iterator[Target]:
+def running_platform(
+    name: str, overrides: tuple[str, ...], keep: bool, progress: Callable[[str], None]
+) -> Iterator[Target]:
     """Yield the platform that is up, and leave it up; else bring one up and, unless `keep`, remove it afterwards.
 
     A pod of the suite uses the platform of its cluster. PlatformError if the run's folder could not be written.
@@ -115,78 +111,3 @@ def _until_redundant(target: Target, component: str) -> None:
         tail = "\n".join(target.log(instance).splitlines()[-15:])
         message = f"{component} did not become redundant within {REDUNDANT_WITHIN:g} s: {why}"
         raise local.NotComeUp(message, instance.name, tail) from None
-
-
-def survey(
-    target: Target, within: float = 0, progress: Callable[[str], None] = lambda _: None
-) -> tuple[list[dict[str, Any]], dict[str, str]]:
-    """Return a row per instance (name, component, address, port, role, healthy, pid, up_s), and what components lack.
-
-    Wait up to `within` seconds for components that are not redundant, and tell `progress` the reason.
-    """
-    deadline = time.monotonic() + within
-    rows, gaps = _survey_once(target)
-    while gaps and (left := deadline - time.monotonic()) > 0:
-        for component in gaps:
-            with contextlib.suppress(Timeout):  # the survey says what is missing
-                _until(components.of(target, component), left, progress)
-        # Another component may have lost something during the wait.
-        rows, gaps = _survey_once(target)
-    return rows, gaps
-
-
-def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
-    instances = target.instances()
-    with ThreadPoolExecutor(len(instances)) as pool:
-        rows = list(pool.map(lambda instance: _row(target, instance), instances))
-        answers = list(pool.map(lambda component: components.of(target, component).whole(), ALL))
-    gaps = {c: a.why for c, a in zip(ALL, answers, strict=True) if not a.ok}
-    return rows, gaps
-
-
-def _until(component: components.Server, within: float, progress: Callable[[str], None]) -> None:
-    said = ""
-
-    def redundant() -> bool:
-        nonlocal said
-        answer = component.whole()
-        if not answer.ok and answer.why != said:
-            said = answer.why
-            progress(f"waiting for {component.name}: {said}")
-        return answer.ok
-
-    until(redundant, within, f"{component.name} is redundant", every=1.0)
-
-
-def _row(target: Target, instance: Instance) -> dict[str, Any]:
-    component = components.of(target, instance.component)
-    life = target.lifetime(instance)
-    return {
-        "name": instance.name,
-        "component": instance.component,
-        "address": instance.address,
-        "port": instance.port,
-        "role": component.role(instance),
-        "healthy": component.healthy(instance),
-        "pid": (life.pid or None) if life else None,
-        "up_s": round(time.time() - life.started, 1) if life else None,
-    }
-
-
-def render_status(rows: list[dict[str, Any]], gaps: dict[str, str]) -> str:
-    """Return the survey as a table, with colours on a terminal only."""
-    table = Table(box=None, pad_edge=False)
-    for heading in ("instance", "address", "role", "health", "up"):
-        table.add_column(heading, justify="right" if heading == "up" else "left")
-    for row in rows:
-        health = "[green]healthy[/]" if row["healthy"] else "[red]NOT HEALTHY[/]"
-        up = f"{row['up_s']:.0f} s" if row["up_s"] is not None else "down"
-        table.add_row(row["name"], f"{row['address']}:{row['port']}", row["role"] or "no answer", health, up)
-    console = Console(file=sys.stdout)
-    with console.capture() as capture:
-        console.print(table)
-        for component, why in gaps.items():
-            console.print(f"[red]{component} is not redundant:[/] {why}")
-        if not gaps:
-            console.print("[green]every component is redundant[/]")
-    return capture.get()

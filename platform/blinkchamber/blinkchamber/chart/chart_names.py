@@ -26,18 +26,24 @@ STRANGER = "chaosblink-stranger"
 SECRETS, CA, VALUES = "blinkchamber-secrets", "blinkchamber-ca", "chaosblink-values"
 VAULT_INIT = ("blinkchamber", "vault-init")
 """Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
-HOST = "CHAOSBLINK_NODE_DRIVER"
+NODE_DRIVER_VARIABLE = "CHAOSBLINK_NODE_DRIVER"
 """Variable in the suite's pods: address of the driver of node faults on the cluster's host; empty without one."""
 WHOLE_NODE = "node-"
 """Prefix of the faults that hit a node with all its instances."""
 FROM_HOST = (WHOLE_NODE, "upgrade")
 """Prefixes of the faults that a driver on a kind cluster's host injects."""
-PREFIX = "kind-"
+KIND_PREFIX = "kind-"
+
+IDENTITY_HOST = "identity.blinkchamber.test"
+VAULT_HOST = "vault.blinkchamber.test"
+EDGE_HOST = "edge.ingress.svc.cluster.local"
+REDIS_HOST = "redis-master.database.svc.cluster.local"
+"""The servers' names for the edge and for the current master of set 1: each has one address per edge instance."""
 
 
 def is_kind(context: str) -> bool:
     """Return whether the context is a kind cluster's; such clusters exist only for tests."""
-    return context.startswith(PREFIX)
+    return context.startswith(KIND_PREFIX)
 
 
 def selects_kind(options: str) -> bool:
@@ -50,16 +56,16 @@ def cluster_of(context: str) -> str:
     """Return kind's name for a context's cluster; PlatformError for contexts of other clusters."""
     if not is_kind(context):
         raise PlatformError(f"{context} is not the context of a kind cluster")
-    return context.removeprefix(PREFIX)
+    return context.removeprefix(KIND_PREFIX)
 
 
-def kept() -> Path:
+def kind_cache() -> Path:
     """Return the folder where platform/kind keeps its builds, and the engine and image stores of its nodes."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chaosblink" / "kind"
     return Path(os.environ.get("CHAOSBLINK_CACHE") or cache)
 
 
-def kept_images(context: str) -> Path | None:
+def kind_images_file(context: str) -> Path | None:
     """Return the file with the tags of the images built here for kind; None if there is none."""
-    file = kept() / "images.env"
+    file = kind_cache() / "images.env"
     return file if is_kind(context) and file.exists() else None

@@ -37,7 +37,7 @@ REDUNDANT_WITHIN_S = 240
 KIND = "kind"
 
 
-def of(name: str) -> Cluster | None:
+def selected_cluster(name: str) -> Cluster | None:
     """Return the cluster in which the platform runs; None where it runs beside this process."""
     where = os.environ.get(TARGET, "local")
     return None if where == "local" or names.in_pod() else Cluster(name, where)
@@ -77,7 +77,7 @@ class Cluster:
         self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
         try:
             with filelock.FileLock(self.state / "creating.lock", timeout=0):
-                if whose(self.name) != "none":
+                if kind_cluster_owner(self.name) != "none":
                     raise PlatformError(
                         f"cluster {self.name} exists, and this needs a new one: remove it with `chaosblink down "
                         f"--target kind --name {self.name}`, or choose another name: `export CHAOSBLINK_PLATFORM=NAME`"
@@ -168,7 +168,7 @@ class Cluster:
 
         what = "" if command[0] == "run" else f"-{command[0]}"
         folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{what}"
-        options, workers = command_options(self.name), run_workers.needed(command, values.of_release(api))
+        options, workers = command_options(self.name), run_workers.needed(command, values.read_deployed(api))
         job = ReleaseJob(api, command, options, folder=folder, host=host, workers=workers)
         with run_workers.beside(api, job, workers, options):
             return follow(api, job, folder, progress)
@@ -183,7 +183,7 @@ class Cluster:
         """Raise PlatformError if the kind cluster's name, or the selected context, leads to another cluster."""
         if (context := os.environ.get(CONTEXT, "")) not in ("", f"kind-{self.name}"):
             raise PlatformError(f"--target kind means the context kind-{self.name}, not {context}: leave out --context")
-        whose(self.name, *accepted)
+        kind_cluster_owner(self.name, *accepted)
 
     def _exists(self) -> bool:
         try:
@@ -199,7 +199,7 @@ class Cluster:
 
 def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
     """Install release and agents at the same time, as neither needs the other."""
-    from blinkchamber.cluster.chart_names import kept_images
+    from blinkchamber.chart.chart_names import kind_images_file
     from blinkchamber.cluster.release import Release
     from blinkchamber.cluster.release import values as chosen
 
@@ -208,9 +208,9 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         progress("the platform is deployed already")
         if overrides:
             progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
-        allow(api, values.suite_image(values.of_release(api)), options, "", progress)
+        allow(api, values.suite_image(values.read_deployed(api)), options, "", progress)
         return
-    wanted = chosen(api.cluster, overrides, kept_images(api.cluster))
+    wanted = chosen(api.cluster, overrides, kind_images_file(api.cluster))
     release.prepare(wanted)
     with ThreadPoolExecutor(max_workers=1) as beside:
         agents = beside.submit(allow, api, values.suite_image(wanted), options, "", progress)
@@ -218,7 +218,7 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         agents.result()
 
 
-def whose(name: str, *accepted: str) -> str:
+def kind_cluster_owner(name: str, *accepted: str) -> str:
     """Return `ours` or `none` for a kind cluster's name, or an `accepted` answer of whose.sh; else PlatformError."""
     command = [str(SCRIPTS / "../platform/kind/whose.sh"), name]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)

@@ -1,0 +1,28 @@
+"""Checks that the victim of a node fault runs on a worker node, for the probe and the control that need this."""
+
+from __future__ import annotations
+
+import logging
+
+from chaoslib.exceptions import ActivityFailed
+
+from chaosblink.activities import failing
+from chaosblink.platforms import in_cluster, open_target
+from chaosblink.platforms.selectors import resolve
+
+logger = logging.getLogger("chaostoolkit")
+
+
+def on_a_worker(victim: str) -> bool:
+    """Return whether no instance of `victim` is on the control plane; ActivityFailed outside a cluster."""
+    from chaosblink.platforms.kubernetes import changes
+
+    with failing():
+        target = open_target()
+        if not in_cluster(target):
+            raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
+        placed = [each for each in resolve(target, victim) if each.node]
+        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
+    if unsuitable:
+        logger.warning(f"{', '.join(unsuitable)} ({victim}) is on the control plane; kill it so that another one leads")
+    return not unsuitable

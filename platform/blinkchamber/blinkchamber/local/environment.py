@@ -1,0 +1,100 @@
+"""Where and how a local server runs: the variables of its start script, its user, its namespace and its hosts file."""
+
+from __future__ import annotations
+
+import os
+import pwd
+from pathlib import Path
+
+from blinkchamber import components
+from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
+from blinkchamber.components.redis import sentinels_have_password
+from blinkchamber.local import network, unpacked
+from blinkchamber.local.layout import Layout, group_of
+from chaosblink.instances import Instance
+from chaosblink.system.environment import minimal
+
+
+def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, str]:
+    """Return the variables of one instance; see docs/reference/configuration.md for what each means."""
+    home = state / "instances" / instance.name
+    system = minimal()
+    files = str(state / "files" / instance.component)
+    own = (files,) if layout.speaks_tls_everywhere else ()
+    variables = {
+        **system,
+        "INSTANCE": instance.name,
+        "ADDRESS": instance.address,
+        "PORT": str(instance.port),
+        "PEERS": layout.listed(instance.component),
+        "DATA": str(home / "data"),
+        "SECRETS": str(home / "secrets"),
+        "TLS": str(home / "tls"),
+        "FILES": files,
+        "HOME": str(home / "data"),
+        "PATH": os.pathsep.join((*own, str(state / "bin"), system["PATH"])),
+        "RUN_AS": run_as(instance),
+        **(secured(home) if layout.speaks_tls_everywhere else {}),
+        **({"SENTINEL_AUTH": "true"} if sentinels_have_password(layout.values) else {}),
+        **(through_the_edge(layout) if layout.uses_edge(instance.component) else {}),
+        **layout.reached(instance.component),
+        **components.ALL[instance.component].variables(layout, instance),
+    }
+    return variables | {name: str(setting) for name, setting in layout.settings(instance).items()}
+
+
+def secured(home: Path) -> dict[str, str]:
+    """Return the CA for a server's database connections; `redis-cli` is then the one beside the start scripts."""
+    ca_file = str(home / "tls" / "ca.crt")
+    return {"TRUSTED_CA": ca_file, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca_file}
+
+
+def run_as(instance: Instance) -> str:
+    """Return the user that a start script switches to; empty if the caller is not root and cannot switch.
+
+    A server without its own user stays root, because the user of sudo may have no access to its program.
+    """
+    return "" if os.geteuid() else group_of(instance).user
+
+
+def through_the_edge(layout: Layout) -> dict[str, str]:
+    """Return where a server finds PostgreSQL, Redis and Vault: names with one address per edge instance.
+
+    Without namespaces there are no such names. Then libpq gets all addresses, and the two clients that take only one
+    get the first: while that edge is down, the cache misses and a starting node waits for Vault.
+    """
+    first = layout.edges[0].address
+    every = ",".join(edge.address for edge in layout.edges)
+    return {
+        "DATABASE_HOST": EDGE_HOST if layout.namespaces else every,
+        "DATABASE_PORT": "5432",
+        "REDIS_HOST": REDIS_HOST if layout.namespaces else first,
+        "REDIS_PORT": "6379",
+        "VAULT_ADDR": f"https://{EDGE_HOST if layout.namespaces else first}:8200",
+    }
+
+
+def enter(layout: Layout, state: Path, instance: Instance) -> list[str]:
+    """Return the prefix that makes a command run where the instance runs, with the same host names."""
+    if not layout.namespaces:
+        return []
+    where = network.entering(instance.node)
+    mounts = unpacked.LAY_OVER if unpacked.packages(instance.component) else ""
+    if layout.uses_edge(instance.component):
+        mounts += f'mount --bind "$0/instances/{instance.name}/hosts" /etc/hosts; '
+    return [*where, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)] if mounts else where
+
+
+def hosts(layout: Layout, instance: Instance) -> str:
+    """Return an instance's hosts file. Each instance has another edge first, so that all edges carry traffic."""
+    first = instance.ordinal % len(layout.edges)
+    edges = layout.edges[first:] + layout.edges[:first]
+    return "127.0.0.1 localhost\n" + "".join(f"{edge.address} {EDGE_HOST} {REDIS_HOST}\n" for edge in edges)
+
+
+def becoming(layout: Layout, instance: Instance) -> list[str]:
+    """Return the prefix that runs a server of `servers` as its user; other start scripts switch by themselves."""
+    user = run_as(instance)
+    if not user or not layout.entry(instance.component):
+        return []
+    return ["setpriv", "--reuid", user, "--regid", str(pwd.getpwnam(user).pw_gid), "--init-groups"]
