@@ -18,6 +18,7 @@ from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run,
 
 from chaosblink import components
 from chaosblink.experiments import methods
+from chaosblink.experiments.experiment_environment import LITERALS
 from chaosblink.history import NOTHING_DONE
 from chaosblink.injection import arguments
 from chaosblink.injection.driver import rollback
@@ -49,8 +50,6 @@ _rolling_back = threading.Event()
 _holds = threading.Event()
 """Set while the experiment may break the platform: it must not undo the faults of another run."""
 _held = ExitStack()
-LITERALS = "given by chaosblink"
-"""The group of `secrets` with those that a round has taken out of the experiment's file."""
 SHORTEST_SECRET = 4
 """Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
 _secrets: set[str] = set()

@@ -76,12 +76,12 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
     Fails after `within` seconds, naming what is still missing. Every change of the answer goes to the timeline.
     """
     began = time.monotonic()
-    if missing := _wait_for_redundancy(component, within):
+    if missing := wait_for_redundancy(component, within):
         raise ActivityFailed(f"{component} is not redundant within {within:g} s: {missing}")
     return round(time.monotonic() - began, 3)
 
 
-def _wait_for_redundancy(component: str, within: float) -> str:
+def wait_for_redundancy(component: str, within: float) -> str:
     """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
     asked, due = _component(component), 0.0
     said: list[Redundancy] = []

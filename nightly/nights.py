@@ -83,10 +83,10 @@ def code() -> tuple[str, str]:
     """Return the `commit` and the `new_files` of the checkout as it is now."""
     version.commit.cache_clear()
     try:
-        new = version._git("ls-files", "-z", "--others", "--exclude-standard", *_CODE)
+        new = version.ask_git("ls-files", "-z", "--others", "--exclude-standard", *_CODE)
     except (OSError, subprocess.CalledProcessError):
         new = ""
-    return version.commit(), new and version._digest(new.split("\0")[:-1])
+    return version.commit(), new and version.digest_of_files(new.split("\0")[:-1])
 
 
 def read(file: Path, kind: type[T]) -> T | None:

@@ -151,7 +151,7 @@ class Experiments(Part):
         return own + [each for each in _every() if each.name in lacking]
 
     def _is_too_heavy(self, each: Experiment) -> bool:
-        return self.on_kind and each.kind_cores > limits._real_cores()
+        return self.on_kind and each.kind_cores > limits.real_cores()
 
 
 @cache

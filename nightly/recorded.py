@@ -19,7 +19,7 @@ from chaosblink.report import conditions
 from chaosblink.report.overview import summary
 from chaosblink.report.overview.view import cell
 from chaosblink.report.verdict_view import read_rows
-from chaosblink.runs.run_folder import SECRET
+from chaosblink.system.redaction import SECRET_ARGUMENT
 from nightly import rules
 from nightly.nights import Night
 from nightly.parts import Experiments
@@ -121,7 +121,7 @@ def _changed_values(found: Scope) -> Iterator[str]:
     defaults = dict(conditions.pairs(load_values()))
     for name, value in found.values.items():
         if value != defaults.get(name) and name not in GENERATED_VALUES:
-            yield f"{name}=..." if SECRET.search(f"{name}={value}") else f"{name}={value}"
+            yield f"{name}=..." if SECRET_ARGUMENT.search(f"{name}={value}") else f"{name}={value}"
 
 
 def _why(rule: Rule, short: list[str], asked: Scope, found: Scope) -> str:

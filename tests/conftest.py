@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.system import redaction
 from chaosblink.system.terminal import ENCODING
 from tests.support.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.support.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
+from tests.support.process_state import forget_secrets
 
 for name in ("CLICOLOR_FORCE", "FORCE_COLOR", "NO_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", ENCODING):
     os.environ.pop(name, None)
@@ -40,7 +40,7 @@ def strict_tls():
 def no_secrets_of_other_tests():
     """A process keeps the secrets that it has read, and would cut them out of a later test's output."""
     yield
-    redaction.forget()
+    forget_secrets()
 
 
 @pytest.fixture(scope="session")

@@ -21,7 +21,7 @@ from chaosblink.cli.options import name_option, verbose_option
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.platforms import NAME_A_FILE, Target
 from chaosblink.recording.rule_results import FAIL
-from chaosblink.system.environment import CALLERS, _keep
+from chaosblink.system.environment import CALLERS, replace_with
 from chaosblink.system.locations import RUNS
 from chaosblink.system.state import unwritable
 
@@ -210,7 +210,7 @@ def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
     try:
         yield
     finally:
-        _keep(ours)
+        replace_with(ours)
         CALLERS.clear()
         CALLERS.update(callers)
 

@@ -35,7 +35,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
     never repeated, undone or ended. If it fails, the run fails, and the data is still checked.
     The exit codes are those of `run`.
     """
-    from chaosblink.experiments import maintenance_definition
+    from chaosblink.experiments import watched_maintenance
     from chaosblink.maintenance import command
 
     command.check(words)
@@ -48,7 +48,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
         sys.argv[-len(words) :] = command.shown(words)
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
-    defaults = run.make_context("run", [maintenance_definition.NAME], context.parent).params
+    defaults = run.make_context("run", [watched_maintenance.NAME], context.parent).params
     if choices["baseline"]:
         defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
     beside, code = command.Command(words, Path(folder)), None

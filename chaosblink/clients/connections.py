@@ -66,7 +66,7 @@ class Path(Protocol):
         return
 
 
-_UNTRUSTED = "certificate-not-trusted"
+UNTRUSTED = "certificate-not-trusted"
 
 
 def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) -> tuple[Outcome, str]:
@@ -79,7 +79,7 @@ def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) ->
     if isinstance(error, Refused):
         return "fail", str(error)
     if not attempt.sent and "certificate verify failed" in str(error):
-        return "fail", _UNTRUSTED
+        return "fail", UNTRUSTED
     return ("fail" if certain or not attempt.sent else "unknown"), reason
 
 

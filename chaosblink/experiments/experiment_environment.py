@@ -12,7 +12,6 @@ from typing import Any
 from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
-from chaosblink.controls import LITERALS
 from chaosblink.experiments import variables
 from chaosblink.system import scalars
 from chaosblink.system.environment import CALLERS, CARRIED, SECRETS, as_called
@@ -20,6 +19,8 @@ from chaosblink.system.text_files import FileError
 
 OURS = "CHAOSBLINK_"
 """Prefix of the variables that a round sets for its experiment."""
+LITERALS = "given by chaosblink"
+"""The group in an experiment's `secrets` that holds the secrets which we took out of its steps."""
 SECRET = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?key", re.IGNORECASE)
 """Names of arguments, headers and configuration whose values are secrets."""
 REFERENCE = re.compile(r"\$[{\w]")

@@ -15,10 +15,10 @@ from chaosblink.components.other_servers import is_other
 from chaosblink.experiments import experiment, for_platform, methods, refusals, single_points
 from chaosblink.experiments.experiment import DEFAULT, Experiment
 from chaosblink.experiments.experiment_environment import with_variables
-from chaosblink.experiments.maintenance_definition import NAME as WATCHED
 from chaosblink.experiments.methods import Description
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.variables import check_used
+from chaosblink.experiments.watched_maintenance import NAME as WATCHED
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.method_settings import EXPERIMENTS
 from chaosblink.platforms.file.platform_file import Parts

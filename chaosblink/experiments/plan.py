@@ -14,11 +14,10 @@ import click
 from chaosblink.experiments import seeds
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.watching import Maintenance
+from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
-from chaosblink.runs.run_folder import SECRET
-from chaosblink.system.redaction import keep_names
+from chaosblink.system.redaction import SECRET_ARGUMENT, keep_names
 
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""
@@ -107,7 +106,10 @@ def _values() -> list[str]:
         word
         for name, flag in (("files", "--values"), ("sets", "--set"), ("texts", "--set-string"))
         for value in map(str, chosen.get(name, ()))
-        for word in (flag, f"{value.partition('=')[0]}=..." if "=" in value and SECRET.search(value) else value)
+        for word in (
+            flag,
+            f"{value.partition('=')[0]}=..." if "=" in value and SECRET_ARGUMENT.search(value) else value,
+        )
     ]
 
 

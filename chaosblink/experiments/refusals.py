@@ -5,22 +5,26 @@ The resolver asks these functions. Whether one fault is possible is the answer o
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 
 from chaosblink import components, faults
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.experiments.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.single_points import Without
-from chaosblink.experiments.watching import Maintenance
+from chaosblink.experiments.single_points import SinglePointExperiment
+from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.staged import NEEDS_LOCAL
-from chaosblink.instances import ENDPOINT, Service
-from chaosblink.platforms import Target, in_cluster, selectors
+from chaosblink.instances import ENDPOINT, PlatformError, Service
+from chaosblink.platforms import TARGET, Target, in_cluster, selectors
 from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER
 from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file.server_keys import EACH
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
+from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import traits
+from chaosblink.system.environment import BLOCK
 from chaosblink.system.plugins import installed
 
 
@@ -52,7 +56,7 @@ def on(chosen: Experiment, target: Target, options: Options | None = None) -> st
 
 def _with_file(chosen: Experiment, target: FileTarget) -> str:
     """Ask the file before the servers, so that a list of experiments needs no account."""
-    if isinstance(chosen, Without):
+    if isinstance(chosen, SinglePointExperiment):
         return lacking(chosen, target.parts) or chosen.refused or of_faults(chosen, target)
     return (
         lacking(chosen, target.parts)
@@ -160,3 +164,21 @@ def why_not_shared(chosen: Experiment) -> str:
     if own := sorted(chosen.faults - of_engine):
         return f"{own[0]} needs a platform that BlinkChaos has deployed"
     return "it is written for the servers of BlinkChamber's own chart"
+
+
+def check_block(chosen: list[Experiment], parts: Parts | None) -> None:
+    """Raise PlatformError if a test wants to run a block during a fault that this run cannot keep for it."""
+    if BLOCK not in os.environ:
+        return
+    on_pods = os.environ.get(TARGET, "local") != "local" if parts is None else parts.in_cluster
+    for each in chosen:
+        functions = [step.get("provider", {}).get("func") for step in each.content.get("method", ())]
+        if on_pods and not names.in_pod():
+            why = "its round runs in a Job, which cannot wait for a test outside the cluster"
+        elif each.name.startswith(f"{EACH}-"):
+            why = "it has a fault for each server"
+        elif "clients_are_served" not in functions:
+            why = "its fault ends by itself or after a fixed time, so it may not outlast the block"
+        else:
+            continue
+        raise PlatformError(f"chaos.during cannot use {each.name}: {why}; use chaos.run")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 
-from chaosblink.experiments import experiment, file_choice, for_platform, refusals, single_points, watching
+from chaosblink.experiments import experiment, file_choice, for_platform, refusals, single_points, watched_maintenance
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.methods import Description
 from chaosblink.experiments.options import Options
@@ -19,7 +19,6 @@ from chaosblink.judgement.promises import Promise
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.runs import for_pytest
 from chaosblink.system.locations import EXPERIMENTS
 
 Complain = Callable[[str], None]
@@ -43,13 +42,13 @@ class Resolved:
 
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
-    if watched := watching.chosen(options, parts and file_choice.usable(parts)):
+    if watched := watched_maintenance.chosen(options, parts and file_choice.usable(parts)):
         return Resolved([watched]) if parts is None else _by_file([watched], parts)
     if parts is None:
         resolved = Resolved(experiment.chosen(options, complain))
     else:
         resolved = _by_file(file_choice.experiments(parts, options, complain), parts)
-    for_pytest.check_block(resolved.possible, parts)
+    refusals.check_block(resolved.possible, parts)
     return resolved
 
 
@@ -61,8 +60,8 @@ def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
 def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
     """Return the chosen experiments with their refusals and promises on a platform that is open."""
     refused = _reasons(chosen, lambda each: refusals.on(each, target, options))
-    if chosen and isinstance(chosen[0], watching.Maintenance):
-        return Resolved(chosen, refused, watching.promised(chosen[0], target))
+    if chosen and isinstance(chosen[0], watched_maintenance.Maintenance):
+        return Resolved(chosen, refused, watched_maintenance.promised(chosen[0], target))
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
     described = _by_file(chosen, target.parts).possible
@@ -99,10 +98,10 @@ def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
     return _reasons(chosen, lambda each: refusals.of_place(each, place))
 
 
-def _count_offered(target: Target, chosen: list[Experiment]) -> int:
+def count_offered(target: Target, chosen: list[Experiment]) -> int:
     """Count the experiments that were chosen or could have been, without asking a server."""
     names = {each.name for each in chosen}
-    if any(isinstance(each, watching.Maintenance) for each in chosen):
+    if any(isinstance(each, watched_maintenance.Maintenance) for each in chosen):
         return len(names)
     if not isinstance(target, FileTarget):
         return len(names.union(kinds.files_in(EXPERIMENTS)))

@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 from chaosblink import components, probes
 from chaosblink.components.other_servers import PREFIX, SERVERS, is_other
-from chaosblink.experiments import experiment, methods
+from chaosblink.experiments import experiment, methods, server_groups
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import Instance, PlatformError
@@ -26,7 +25,6 @@ from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.other_servers import refusal
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.recording import traits as recording_traits
-from chaosblink.runs import taking_away
 from chaosblink.system import scalars
 from chaosblink.system.schemas import did_you_mean
 
@@ -41,7 +39,7 @@ DESCRIPTION = (
 
 
 @dataclass(frozen=True, slots=True)
-class Without(Experiment):
+class SinglePointExperiment(Experiment):
     """An experiment that takes servers away."""
 
     refused: str = ""
@@ -93,12 +91,14 @@ def of_one_server(name: str, parts: Parts) -> Experiment | None:
 def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
     """Return the experiments with each placeholder expanded, and with their victims looked up on the platform."""
     filled = {one.name: one for each in chosen for one in _filled(each, target)}
-    return [_with_victims(each, target) if isinstance(each, Without) else each for each in filled.values()]
+    return [
+        _with_victims(each, target) if isinstance(each, SinglePointExperiment) else each for each in filled.values()
+    ]
 
 
 def numbered(ordered: list[Experiment]) -> list[Experiment]:
     """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
-    single = [each for each in ordered if isinstance(each, Without) and each.name.startswith(f"{ONE}-")]
+    single = [each for each in ordered if isinstance(each, SinglePointExperiment) and each.name.startswith(f"{ONE}-")]
     turns = {each.name: replace(each, turn=f"server {n} of {len(single)}") for n, each in enumerate(single, 1)}
     return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
 
@@ -110,12 +110,12 @@ def _split(name: str) -> tuple[str, str]:
 
 
 def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:
-    if not isinstance(chosen, Without) or {"victim", "group"} & _arguments(chosen).keys():
+    if not isinstance(chosen, SinglePointExperiment) or {"victim", "group"} & _arguments(chosen).keys():
         return [chosen]
     subject, way = _split(chosen.name)
     every: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
-        victim = taking_away.selector_of([each for each in target.instances() if each.name == name])
+        victim = server_groups.selector_of([each for each in target.instances() if each.name == name])
         made = _made(target.parts, f"{ONE}-{name}", way, name, victim=victim)
         every[made.name] = replace(made, rounds=1)
     if subject == EACH:
@@ -126,14 +126,14 @@ def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:
     return [every[chosen.name]]
 
 
-def _with_victims(chosen: Without, target: FileTarget) -> Experiment:
+def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
     """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
     arguments, accepted = _arguments(chosen), {*target.settings.get(ACCEPTED, ())}
     victims = _candidates(arguments, target)
     if "group" in arguments:
         may_stop = arguments["group"] in accepted
     else:
-        may_stop = bool(victims) and all(taking_away.names_of(target, each) & accepted for each in victims)
+        may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
     basic = recording_traits.of(arguments["fault"]).builds_on
     reasons = [refusal(target, each.name, one) for each in victims for one in basic if isinstance(target, HostsTarget)]
@@ -146,7 +146,7 @@ def _with_victims(chosen: Without, target: FileTarget) -> Experiment:
 def _candidates(arguments: dict[str, Any], target: FileTarget) -> list[Instance]:
     """Return the servers that the fault may hit; none if that depends on the current leader."""
     if "group" in arguments:
-        return taking_away.members(target, arguments["group"])
+        return server_groups.members(target, arguments["group"])
     if arguments.get("whole_machine"):
         return []
     kind, _, role = arguments["victim"].partition("/")
@@ -178,7 +178,7 @@ def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Ex
         "method": [
             _step("action", f"take away {whom}", "take_away", fault=fault, ttl=ttl, **victims),
             _step("probe", "a delayed effect has time to show", "stays_away", seconds=away_s),
-            _step("probe", "the clients are served, or the bound has passed", "clients_are_served", probes),
+            _step("probe", "the clients are served, or the bound has passed", "clients_are_served", probes.__name__),
             _step("probe", "the victims are still away", "still_away", planned_s=away_s),
         ],
     }
@@ -188,11 +188,13 @@ def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Ex
     content["method"][-1]["name"] = "every server is in service again"
     extension(content).update(event=event, round_takes_s=away_s + 2 * back_within + redundant_within)
     parsed = experiment.parsed(Path(name), content)
-    made = Without(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
+    made = SinglePointExperiment(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
     made = replace(made, only_if_named=traits.on_request)
     return replace(made, called=name, faults=frozenset([fault]), set_number=1, back_within_s=back_within)
 
 
-def _step(kind: str, name: str, function: str, module: ModuleType = taking_away, **arguments: Any) -> dict[str, Any]:
-    provider = {"type": "python", "module": module.__name__, "func": function, "arguments": arguments}
+def _step(
+    kind: str, name: str, function: str, module: str = "chaosblink.runs.taking_away", **arguments: Any
+) -> dict[str, Any]:
+    provider = {"type": "python", "module": module, "func": function, "arguments": arguments}
     return {"type": kind, "name": name, "provider": provider}

@@ -9,8 +9,8 @@ from dataclasses import asdict, replace
 
 from chaosblink import components
 from chaosblink.clients import stores, workload
-from chaosblink.clients.connections import _UNTRUSTED
-from chaosblink.clients.stores.store import Store, _LockedOut
+from chaosblink.clients.connections import UNTRUSTED
+from chaosblink.clients.stores.store import LockedOut, Store
 from chaosblink.components.advice import WRONG_ACCOUNT
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Server
@@ -50,13 +50,13 @@ def look(target: Target) -> dict[str, _Unseen]:
 def _of_store(target: FileTarget, store: Store) -> _Unseen | None:
     said = ""
     try:
-        if not store.service.has(ENDPOINT) and (moved := store._unlisted_leader()):
+        if not store.service.has(ENDPOINT) and (moved := store.unlisted_leader()):
             why = (
                 f"the service of {store.server.title} has moved to {moved.name}, which the platform file does not list"
             )
             return {"why": why, "moved_to": asdict(moved)}
-    except _LockedOut as reason:
-        return {"why": str(reason), "errors": [*store._refusals]}
+    except LockedOut as reason:
+        return {"why": str(reason), "errors": [*store.lockout_reasons]}
     except Exception as error:  # client libraries raise their own types; the clients record any outage
         said = str(error)
     kinds = [
@@ -73,12 +73,15 @@ def _locked_out(target: Target, store: Store, said: str) -> _Unseen | None:
     wrong = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
     if any(re.search(pattern, said, re.IGNORECASE) for pattern in wrong):
         step = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
-        return {"why": f"{store.server.title} no longer accepts our password; {step}", "errors": [*store._refusals]}
+        return {
+            "why": f"{store.server.title} no longer accepts our password; {step}",
+            "errors": [*store.lockout_reasons],
+        }
     if _OTHER_CA.search(said) and not rotation.is_followed(store.service.ca_file):
         step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
             "why": f"ca.crt no longer fits the certificates of {store.server.title}; {step}",
-            "errors": [_UNTRUSTED],
+            "errors": [UNTRUSTED],
         }
     return None
 

@@ -93,7 +93,7 @@ def _until_redundant(target: Target, within: float) -> None:
 def _not_back(target: Target, unseen: list[str]) -> str:
     """Return what keeps the servers that are in sight from being redundant, and note it on the timeline."""
     if not unseen:
-        return probes._wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
+        return probes.wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
     others = [components.of(target, name) for name in target.components() if components.store_for(name) not in unseen]
     why = "; ".join(line for each in others for line in each.troubles())
     mark("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -34,12 +35,22 @@ def sample() -> Event:
     return Event(time.monotonic_ns(), MACHINE, {"work_us": round(took / 1e3)})
 
 
-def watched(others: Callable[[], list[Event]] = list) -> list[Event]:
-    """Return two seconds of samples, each after a pause as in a round. `others` adds further events to each."""
-    events = others()
+def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
+    """Measure for two seconds how many times as long work takes here as on the reference machine.
+
+    `other_samples` returns the CPU use of other programs, which adds to the slowness.
+    """
+    from chaosblink.judgement.slowness import Slowness  # the checkers are slow to import
+
+    return Slowness(_samples(other_samples)).between(0, sys.maxsize)
+
+
+def _samples(other_samples: Callable[[], list[Event]]) -> list[Event]:
+    """Return two seconds of samples, each after a pause as in a round."""
+    events = other_samples()
     for _ in range(21):
         time.sleep(0.1)
-        events += [sample(), *others()]
+        events += [sample(), *other_samples()]
     return events
 
 

@@ -5,7 +5,6 @@ Nothing here times the platform, because a slow release must not earn a lighter 
 
 from __future__ import annotations
 
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +12,6 @@ import psutil
 
 from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import logins_of
-from chaosblink.judgement.slowness import Slowness
 from chaosblink.observer import machine
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -80,5 +78,4 @@ def slowness(target: Target) -> float:
     """Return the machine's slowness, at least 1. Other programs add to it, but the platform's own processes do not."""
     spec = specs.observer(target, Path(), [])
     samplers = [kind(spec) for kind in plugins.every("samplers").values()] if spec.processes else []
-    events = machine.watched(lambda: [event for each in samplers for event in each.sample()])
-    return max(1.0, Slowness(events).between(0, sys.maxsize))
+    return max(1.0, machine.slowness(lambda: [event for each in samplers for event in each.sample()]))

@@ -23,7 +23,7 @@ from chaosblink.experiments import experiment_parts, for_platform, resolver
 from chaosblink.experiments.experiment import DEFAULT, Experiment
 from chaosblink.experiments.file_choice import usable
 from chaosblink.experiments.options import Options
-from chaosblink.experiments.watching import Maintenance
+from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S

@@ -26,6 +26,7 @@ from chaosblink.components import passwords
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.deployment import Abilities
 from chaosblink.components.other_servers import is_other
+from chaosblink.experiments import server_groups
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.instances import Instance, PlatformError, one_line, refuse
 from chaosblink.platforms import Target, in_cluster
@@ -33,7 +34,7 @@ from chaosblink.platforms.file.path_keys import LOGIN
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import only_leader
-from chaosblink.runs import agreement, ledger, locustfiles, scratch, taking_away
+from chaosblink.runs import agreement, ledger, locustfiles, scratch
 from chaosblink.runs.streams import own_locustfile
 from chaosblink.waiting import Timeout
 
@@ -89,7 +90,7 @@ def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0)
         if not note.is_on(target):
             progress(f"warning: {scratch.elsewhere(note)}")
     problems = [line for each in found.values() for line in each.problems]
-    refuse([*problems, *taking_away.unknown_names(target), *_application(target, progress)])
+    refuse([*problems, *server_groups.unknown_names(target), *_application(target, progress)])
     return found
 
 

@@ -23,11 +23,11 @@ from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
 from chaosblink.components.other_servers import SERVERS
-from chaosblink.experiments import maintenance_definition, storm_plan
+from chaosblink.experiments import storm_plan, watched_maintenance
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.experiment_environment import for_commands
 from chaosblink.experiments.plan import PlannedRound
-from chaosblink.experiments.single_points import Without
+from chaosblink.experiments.single_points import SinglePointExperiment
 from chaosblink.history import (
     OWN_LOAD,
     SESSIONS,
@@ -130,7 +130,7 @@ def _restarted_after_trouble(lookout: Lookout, run: Path, this: PlannedRound) ->
 
 
 def _announced(this: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:
-    turn = experiment.turn if isinstance(experiment, Without) and rounds == 1 else ""
+    turn = experiment.turn if isinstance(experiment, SinglePointExperiment) and rounds == 1 else ""
     which = f"round {this.repeats} again" if this.repeats else turn or f"round {this.round} of {rounds}"
     line = RoundLine(f"{this.experiment}: {which}")
     line.planned = not this.repeats
@@ -175,7 +175,7 @@ class RoundUnderWay:
         bound_s = (
             longest_bound_s(run, experiment.name, target.kind) or experiment.back_within_s or Settings().back_within
         )
-        patience_s = experiment.patience_s if isinstance(experiment, Without) else None
+        patience_s = experiment.patience_s if isinstance(experiment, SinglePointExperiment) else None
         self._hold = Hold(self._folder, streams.watch, bound_s, slowest_ms, patience_s)
         self._facts = RoundFacts(
             paths=self._path_facts(),
@@ -297,7 +297,7 @@ class RoundUnderWay:
 
     def _look(self) -> None:
         """After a maintenance, note the stores that are out of our sight, so that nothing waits for them."""
-        if self._experiment.name != maintenance_definition.NAME:
+        if self._experiment.name != watched_maintenance.NAME:
             return
         known, unseen = self._facts.get("unseen", {}), sight.look(self._target)
         unseen = {name: each for name, each in known.items() if "moved_to" in each} | unseen  # a look may time out
@@ -311,7 +311,7 @@ class RoundUnderWay:
         """Wait until every client is served as before the fault."""
         watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
         watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
-        if self._experiment.name == maintenance_definition.NAME and (left := watch.troubles()):
+        if self._experiment.name == watched_maintenance.NAME and (left := watch.troubles()):
             self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(left)}")
         left = self._until_normal()
         if not left and self._watched_longer():

@@ -217,7 +217,7 @@ class Session:
         loses_a_node = any(each.takes_a_node for each in possible)
         self._rates = _rates(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
-        offered = {scope.OFFERED: resolver._count_offered(target, chosen)}
+        offered = {scope.OFFERED: resolver.count_offered(target, chosen)}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load | offered)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)

@@ -29,15 +29,12 @@ from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
 from chaosblink.system.environment import SUMMARY_FOLLOWS
 from chaosblink.system.locations import RUNS
-from chaosblink.system.redaction import redacted, redacted_values
+from chaosblink.system.redaction import SECRET_ARGUMENT, redacted, redacted_values
 from chaosblink.system.state import nearest, unwritable
 from chaosblink.system.version import commit
 
 if TYPE_CHECKING:
     from chaosblink.publish.earlier import Earlier
-
-SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
-"""Matches an argument that may hold a secret: a setting with a telling name, or a URL with a user."""
 
 REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
@@ -179,7 +176,7 @@ def _command(arguments: list[str]) -> str:
     program = Path(arguments[0])
     words = [program.parent.name if program.name == "__main__.py" else program.name]
     for before, word in itertools.pairwise(arguments):
-        secret = before == "--var" or word.startswith("--var=") or SECRET.search(word)
+        secret = before == "--var" or word.startswith("--var=") or SECRET_ARGUMENT.search(word)
         shown = re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word
         words.append("...".join(map(redacted, re.split(r"(?<==)\.\.\.\Z", shown))))
     return shlex.join(words)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import threading
 import time
 from pathlib import Path
 
@@ -68,4 +67,4 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
 
 
 def _pause(seconds: float) -> None:
-    threading.Event().wait(max(0.0, seconds))  # a planned time, not a wait for an event
+    time.sleep(max(0.0, seconds))

@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 import os
-import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from chaosblink.activities import detects_in_s, failing, inject_fault
-from chaosblink.components.other_servers import PREFIX
+from chaosblink.experiments.server_groups import members, selector_of
 from chaosblink.history import STILL_AWAY
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target, open_target, selectors
-from chaosblink.platforms.file.server_keys import ACCEPTED, GROUPS
 from chaosblink.platforms.hosts.other_servers import machine_of
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.probes import LONGEST_FAILOVER_S
 from chaosblink.recording import traits as recording_traits
-from chaosblink.system.schemas import did_you_mean
 
 
 def take_away(
@@ -51,7 +49,7 @@ def stays_away(seconds: float) -> float:
         round_folder = Path(os.environ.get(ROUND, ""))
         detectors = [detects_in_s(round_folder, name) for name in open_target().components()]
     seconds = max(seconds, min(max(detectors, default=0), LONGEST_FAILOVER_S))
-    threading.Event().wait(seconds)  # the planned length of the fault, not a wait for an event
+    time.sleep(seconds)
     return seconds
 
 
@@ -70,44 +68,6 @@ def still_away(planned_s: float) -> list[str]:
                 (away if fault.residue([victim]) else back).add(victim.instance)
     mark(STILL_AWAY, {"victims": (found := sorted(away - back)), "planned_s": planned_s})
     return found
-
-
-def selector_of(instances: list[Instance]) -> str:
-    """Return the selector of exactly these instances."""
-    return selectors.AND.join(map(selectors.name_of, instances))
-
-
-def names_of(target: Target, instance: Instance) -> set[str]:
-    """Return the names by which the file may refer to a server: its own, its entry's, and its machine's or node's."""
-    names = {instance.name, instance.component.removeprefix(PREFIX), instance.node}
-    if isinstance(target, HostsTarget):
-        server = target.server(instance)
-        names |= {server.name, server.host.destination}
-    return {each for name in names for each in (name, name.rpartition("@")[2]) if each}
-
-
-def members(target: Target, group: str) -> list[Instance]:
-    """Return the servers of a group; PlatformError unless each of its names still means one."""
-    if group not in (groups := target.settings.get(GROUPS, {})):
-        raise PlatformError(f"the platform file has no group {group!r}{did_you_mean(group, groups)}")
-    if wrong := next(_unknown(target, f"{GROUPS}.{group}", groups[group]), ""):
-        raise PlatformError(wrong)
-    return [each for each in target.instances() if names_of(target, each) & {*groups[group]}]
-
-
-def unknown_names(target: Target) -> Iterator[str]:
-    """Yield a line for each member of a group, and each accepted single point, that the platform does not have."""
-    groups = target.settings.get(GROUPS, {})
-    for group, names in groups.items():
-        yield from _unknown(target, f"{GROUPS}.{group}", names)
-    yield from _unknown(target, ACCEPTED, [name for name in target.settings.get(ACCEPTED, ()) if name not in groups])
-
-
-def _unknown(target: Target, key: str, names: list[str]) -> Iterator[str]:
-    known = {name for each in (target.instances() if names else ()) for name in names_of(target, each)}
-    for name in (name for name in names if name not in known):
-        hint = did_you_mean(name, known) or f"; there are {', '.join(sorted(known))}"
-        yield f"{key}: the file has no entry or server {name}, and no server on a machine of that name{hint}"
 
 
 def _machine(target: Target, instance: Instance) -> str:

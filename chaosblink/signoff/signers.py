@@ -15,7 +15,7 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.signoff.keys import NAMESPACE, ssh_keygen
-from chaosblink.system.subject import _git
+from chaosblink.system.subject import ask_git
 
 GIT_SETTING = "gpg.ssh.allowedSignersFile"
 KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
@@ -119,7 +119,7 @@ class Signers:
 def _git_path(setting: str) -> Path | None:
     """Return the file that a setting of git names. Like git, read a relative path from the top of the work tree."""
     try:
-        named = _git(Path(), "config", "--type=path", "--default=", "--get", setting)
+        named = ask_git(Path(), "config", "--type=path", "--default=", "--get", setting)
     except FileNotFoundError:  # git is not installed
         return None
     except subprocess.SubprocessError:
@@ -127,7 +127,7 @@ def _git_path(setting: str) -> Path | None:
     if not named:
         return None
     try:
-        path = Path(_git(Path(), "rev-parse", "--show-cdup"), named)
+        path = Path(ask_git(Path(), "rev-parse", "--show-cdup"), named)
     except subprocess.SubprocessError:  # outside a repository
         path = Path(named)
     if not path.exists():

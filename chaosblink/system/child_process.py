@@ -29,13 +29,9 @@ def what_went_wrong(log: str) -> str:
     return textwrap.shorten(" ".join(errors or log.splitlines()[-5:]), 1000, placeholder=" ...")
 
 
-FORKED = ("chaosblink.clients", "chaosblink.clients.applications", "chaosblink.observer", "chaostoolkit")
-"""Modules that need the libraries of `chaosblink.system.forked`. Not Locust, which patches some of them."""
-
-
 def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Popen[bytes] | Forked:
     with log.open("ab") as errors:
-        if command[:2] == [sys.executable, "-m"] and command[2] in FORKED:
+        if command[:2] == [sys.executable, "-m"]:
             return Forked(command[2], command[3:], errors, env)
         return subprocess.Popen(
             ["setpriv", "--pdeathsig", "TERM", *command],
@@ -54,7 +50,7 @@ class ChildProcess:
     Standard error goes to `log`. A line of JSON on standard output becomes `status`. As a context manager it is
     stopped at the end.
 
-    `command` is a program with its arguments. If it is this Python with `-m` and a module of `FORKED`, it is forked.
+    `command` is a program with its arguments. This Python with `-m MODULE` is forked, which saves the imports.
     With `may_exit`, it is expected to end by itself.
     """
 

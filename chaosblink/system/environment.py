@@ -24,6 +24,8 @@ SUMMARY_FOLLOWS = "CHAOSBLINK_SUMMARY_FOLLOWS"
 """Variable of a run whose caller adds further results, and then prints the summary."""
 MAILBOX = "CHAOSBLINK_MAILBOX"
 """Variable of a run that watches the user's maintenance: the folder through which the two talk."""
+BLOCK = "CHAOSBLINK_BLOCK"
+"""Variable of a run that keeps its fault during a test's `chaos.during` block: the folder through which they talk."""
 SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 LANGUAGE = {"LC_ALL": "C.UTF-8"}
 """Programs answer in English, and in UTF-8: scripts read some of these answers."""
@@ -85,7 +87,7 @@ def of_caller() -> dict[str, str]:
 
 def isolate() -> None:
     """Drop variables that this process's libraries would use by mistake; proxies stay for a cluster."""
-    _keep({name: value for name, value in for_tools().items() if not _foreign(name)})
+    replace_with({name: value for name, value in for_tools().items() if not _foreign(name)})
     if os.path.expanduser("~") == "~":  # noqa: PTH111 - a user without a home: Path.home() would raise
         os.environ["HOME"] = "/"
 
@@ -95,7 +97,7 @@ def forget_network() -> None:
 
     Exceptions in `no_proxy` are not enough, since httpx ignores networks there.
     """
-    _keep({name: value for name, value in os.environ.items() if not _of_network(name)})
+    replace_with({name: value for name, value in os.environ.items() if not _of_network(name)})
     os.environ["NETRC"] = os.devnull  # else requests sends the passwords of ~/.netrc
 
 
@@ -107,7 +109,7 @@ def as_called() -> Iterator[None]:
     try:
         yield
     finally:
-        _keep(ours)
+        replace_with(ours)
 
 
 def _foreign(name: str) -> bool:
@@ -118,7 +120,7 @@ def _of_network(name: str) -> bool:
     return name in NETWORK or name.lower().endswith("_proxy")
 
 
-def _keep(wanted: Mapping[str, str]) -> None:
+def replace_with(wanted: Mapping[str, str]) -> None:
     """Set this process's environment to the wanted one; a variable that stays is never missing, even for a moment."""
     for name in set(os.environ) - set(wanted):
         del os.environ[name]

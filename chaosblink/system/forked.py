@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import gc
 import os
-import pkgutil
 import runpy
 import signal
 import subprocess
@@ -18,22 +17,21 @@ from multiprocessing import forkserver, get_context, parent_process
 from multiprocessing.connection import Connection
 from typing import IO
 
-from chaosblink import products
+from chaosblink.system import plugins
 
-SHIPPED = [each.name for each in pkgutil.iter_modules(products.__path__, f"{products.__name__}.")]
-LIBRARIES = [
-    *("chaosblink.cli", "chaosblink.runs.round", "chaostoolkit.cli", "aiohttp", "httpx", "uvloop"),
-    *(f"{product}.{module}" for product in SHIPPED for module in ("store", "applications", "logins")),
-]
-"""Imported once, if they exist. None may start a thread, or read the environment or the clock, when it is imported."""
+LIBRARIES = ("chaostoolkit.cli", "aiohttp", "httpx", "uvloop")
+"""The fork server imports these, and the modules in the entry point group `chaosblink.preload`.
+
+None of them may start a thread, or read the environment or the clock, when it is imported.
+"""
 _context = get_context("forkserver")
-_context.set_forkserver_preload(LIBRARIES)
 LONGEST_TMPDIR = 107 - len("/pymp-12345678/listener-12345678")
 """Bytes: the kernel limits the path of the fork server's socket."""
 
 
 def _ensure_server() -> None:
     """Start the fork server, even if TMPDIR is long or the current folder has a file such as `secrets.py`."""
+    _context.set_forkserver_preload([*(each.module for each in plugins.installed("preload").values()), *LIBRARIES])
     usual, added = tempfile.gettempdir(), "PYTHONSAFEPATH" not in os.environ
     tempfile.tempdir = usual if len(os.fsencode(usual)) <= LONGEST_TMPDIR else "/tmp"
     os.environ.setdefault("PYTHONSAFEPATH", "1")

@@ -53,9 +53,3 @@ def load(group: str, name: str) -> Any:
 def every(group: str) -> dict[str, Any]:
     """Import all entry points of a group."""
     return {name: load(group, name) for name in installed(group)}
-
-
-def forget() -> None:
-    """Read the entry points again at the next call, because `sys.path` has changed."""
-    _entry_points.cache_clear()
-    _by_name.cache_clear()

@@ -67,6 +67,8 @@ _NAMING_KEY = re.compile(r"\.(keys|account|processes|machines|containers)\.|(\.s
 """Settings whose value is the name of a Secret, of its key or of a server."""
 COMMANDS = ("start", "stop", "hand_over", "after_start", "failover", "ready")
 """The keys of a platform file that hold a command."""
+SECRET_ARGUMENT = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
+"""Matches a command-line argument that may hold a secret: a setting with a telling name, or a URL with a user."""
 LEFT_OUT = "[left out]"
 SHORTEST = 6
 """Minimum length in characters; shorter values would match by chance."""
@@ -145,12 +147,6 @@ def learn_from_caller(arguments: Iterable[str]) -> None:
 def keep_names(names: Iterable[str]) -> None:
     """Never cut a secret out of these names. The gap would give it away, and the records would no longer fit."""
     _names.update(names)
-
-
-def forget() -> None:
-    """Forget every secret and name."""
-    for registry in (_known, _gaps, _names):
-        registry.clear()
 
 
 def without_known(text: str) -> str:

@@ -27,8 +27,8 @@ def current(platform_file: Path | None = None) -> str:
         return checked(os.environ[VARIABLE])
     for folder in (platform_file.parent, Path()) if platform_file else (Path(),):
         try:
-            root, _, head = _git(folder, "rev-parse", "--show-toplevel", "HEAD").rpartition("\n")
-            changes = _git(folder, "status", "--porcelain", "--untracked-files=no")
+            root, _, head = ask_git(folder, "rev-parse", "--show-toplevel", "HEAD").rpartition("\n")
+            changes = ask_git(folder, "status", "--porcelain", "--untracked-files=no")
         except (OSError, subprocess.SubprocessError):
             continue
         if not platform_file or Path(root) != _CHECKOUT:
@@ -56,6 +56,7 @@ def shortened(subject: str) -> str:
     return _COMMIT.sub(lambda found: found[0][:10], subject)
 
 
-def _git(folder: Path, *arguments: str) -> str:
+def ask_git(folder: Path, *arguments: str) -> str:
+    """Run git in a folder and return its output; OSError or SubprocessError if it fails."""
     command = ["git", "--no-optional-locks", "-C", str(folder), *arguments]
     return os.fsdecode(subprocess.run(command, capture_output=True, check=True, timeout=60).stdout).strip()

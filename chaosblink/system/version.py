@@ -23,15 +23,15 @@ def commit() -> str:
     if WRITTEN.exists():
         return WRITTEN.read_text().strip()
     try:
-        head = _git("rev-parse", "--short", "HEAD")
-        changes = _git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no")
+        head = ask_git("rev-parse", "--short", "HEAD")
+        changes = ask_git("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no")
     except (OSError, subprocess.CalledProcessError):
         return UNKNOWN
     changed = [line.split(maxsplit=1)[1] for line in changes.split("\0")[:-1]]
-    return f"{head} with uncommitted changes {_digest(changed)}" if changed else head
+    return f"{head} with uncommitted changes {digest_of_files(changed)}" if changed else head
 
 
-def _digest(names: list[str]) -> str:
+def digest_of_files(names: list[str]) -> str:
     """Return a short digest of the names and contents of files in the checkout."""
     found = hashlib.sha256()
     for name in sorted(names):
@@ -41,7 +41,7 @@ def _digest(names: list[str]) -> str:
     return found.hexdigest()[:6]
 
 
-def _git(*arguments: str) -> str:
+def ask_git(*arguments: str) -> str:
     """Ask this checkout's repository, even if another user owns it, and never one that surrounds the checkout."""
     # without the lock, status does not rewrite the owner's index
     command = ["git", "--no-optional-locks", f"--git-dir={_ROOT / '.git'}", f"--work-tree={_ROOT}", *arguments]

@@ -197,7 +197,7 @@ for _tag in ("timestamp", "value", "binary"):
     _Lenient.add_constructor(f"tag:yaml.org,2002:{_tag}", _Lenient.construct_scalar)
 
 
-def _documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
+def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
     """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
     found, line = [], 1
     try:

@@ -211,5 +211,5 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
 @pytest.mark.parametrize(("slowness", "kept"), [(2, list(PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
     samples = [Event(at, MACHINE, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
-    monkeypatch.setattr(capacity, "watched", lambda: samples)
+    monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
     assert parts("local", capacity.at_its_speed(Machine(2, 8)).cores, 8) == kept

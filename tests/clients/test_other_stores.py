@@ -12,9 +12,9 @@ from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance, PlatformError, Service
-from chaosblink.system import plugins
 from chaosblink.waiting import until
 from tests.support.clients.patient import LAST_ANSWER_MS, succeed, write
+from tests.support.process_state import forget_entry_points
 from tests.support.servers.loopback import HERE
 
 
@@ -26,9 +26,9 @@ def example(tmp_path, monkeypatch):
     (about / "entry_points.txt").write_text("[chaosblink.stores]\netcd = chaosblink_etcd:Etcd\n")
     for folder in (tmp_path, Path(__file__).parents[2] / "examples/etcd"):
         monkeypatch.syspath_prepend(folder)
-    plugins.forget()
+    forget_entry_points()
     yield stores.kind("etcd")
-    plugins.forget()
+    forget_entry_points()
 
 
 class Member(ThreadingHTTPServer):

@@ -11,7 +11,7 @@ import redis
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.store import Demand, Obstacle, _LockedOut
+from chaosblink.clients.stores.store import Demand, LockedOut, Obstacle
 from chaosblink.components import asking
 from chaosblink.instances import Instance, Service, entrances
 from chaosblink.platforms import logs
@@ -116,20 +116,20 @@ def test_a_master_that_only_the_sentinels_know_is_named(redis_server, replica, s
     master, asked = store.servers[0], Instance("s", "sentinel", 0, HERE, sentinel.port, "")
     for proxy in (HERE, ""):
         store.spec.services["redis"] = replace(store.service, address=proxy)
-        assert listing(store, master, asked)._unlisted_leader() is None
+        assert listing(store, master, asked).unlisted_leader() is None
         assert (
-            listing(store, replace(master, port=replica.port), asked)._unlisted_leader().name == f"{HERE}:{master.port}"
+            listing(store, replace(master, port=replica.port), asked).unlisted_leader().name == f"{HERE}:{master.port}"
         )
 
 
 def test_a_new_primary_is_named_even_without_our_tables(postgresql, administrator, tmp_path):
     store = store_with(tmp_path, "postgresql", postgresql.port, username="chaos", dbname="chaos", tables="moved_")
-    assert store._unlisted_leader() is None
+    assert store.unlisted_leader() is None
     moved = listing(store, replace(store.servers[0], port=1))
-    with pytest.raises(_LockedOut, match=f"moved to {HERE}:{postgresql.port}.*copy the tables"):
-        moved._unlisted_leader()
+    with pytest.raises(LockedOut, match=f"moved to {HERE}:{postgresql.port}.*copy the tables"):
+        moved.unlisted_leader()
     administrator.execute("CREATE TABLE moved_ops AS SELECT 'run' AS run, 'found' AS id")
-    leader = moved._unlisted_leader()
+    leader = moved.unlisted_leader()
     assert moved.ids(leader) == ["found"]
     moved.clean(leader)
     assert administrator.execute("SELECT to_regclass('moved_ops')").fetchone() == (None,)
@@ -149,12 +149,12 @@ def test_vaults_clients_take_the_new_token_and_name_an_unlisted_leader(tmp_path)
         rotation.note_source(str(copy), "file:token", str(tmp_path))
         service = Service(servers[0].address, servers[0].port, {"mount": "secret", "host": HERE}, {"token": str(copy)})
         store = stores.of(Spec("run", str(tmp_path), [], servers, services={"vault": service}), "vault")
-        with pytest.raises(_LockedOut, match="our token"):
-            store._unlisted_leader()
+        with pytest.raises(LockedOut, match="our token"):
+            store.unlisted_leader()
         stock = store.stock_client("hvac")
         asyncio.run(write(store.writer(PathSpec("vault/persistent", 0, 30_000, connections=1))))
         assert stock().id
-        assert store._unlisted_leader() is None
+        assert store.unlisted_leader() is None
         leader = vaults.ask("v1", "sys/leader").json()["leader_address"].removeprefix("http://")
         others = [each for each in servers if vaults.addresses[each.name] != leader]
-        assert listing(store, *others)._unlisted_leader().name == leader
+        assert listing(store, *others).unlisted_leader().name == leader

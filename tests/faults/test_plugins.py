@@ -13,7 +13,7 @@ import chaosblink
 from chaosblink import actions, faults, probes
 from chaosblink.injection import arguments, driver, guardian, journal
 from chaosblink.injection.injection import inject
-from chaosblink.system import plugins
+from tests.support.process_state import forget_entry_points
 
 MODULE = """
 from chaosblink.faults import Driver
@@ -50,10 +50,10 @@ def rack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimpleName
     (tmp_path / "racks-1.dist-info/entry_points.txt").write_text(POINTS)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(guardian, "arm", lambda _: None)
-    plugins.forget()
+    forget_entry_points()
     yield SimpleNamespace(kind="rack", name="rack", state=tmp_path, cannot=lambda _: "")
     sys.modules.pop("racks", None)
-    plugins.forget()
+    forget_entry_points()
 
 
 def test_its_fault_is_journaled_injected_and_undone(rack):

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.experiments import maintenance_definition, resolver
+from chaosblink.experiments import resolver, watched_maintenance
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import command, output
@@ -112,4 +112,4 @@ def test_a_command_that_cannot_start_is_refused_first(words, said):
 def test_no_option_repeats_a_maintenance(repeat, tmp_path, monkeypatch):
     monkeypatch.setenv(MAILBOX, str(tmp_path))
     with pytest.raises(PlatformError, match="only once"):
-        resolver.choose(Options((maintenance_definition.NAME,), **repeat))
+        resolver.choose(Options((watched_maintenance.NAME,), **repeat))

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.experiments import maintenance_definition
+from chaosblink.experiments import watched_maintenance
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers import unseen as checkers_unseen
@@ -100,7 +100,7 @@ LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
 
 
 def judged(recorded, unseen, name, bound, **arguments):
-    promise = replace(maintenance_definition._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
+    promise = replace(watched_maintenance._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
     excused = checkers_unseen.locked_out(recorded.operations, unseen)
     return _finding(replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {})
 

@@ -23,6 +23,7 @@ from chaosblink.runs import run_folder
 from chaosblink.system import plugins, redaction
 from chaosblink.system.text_files import FileError
 from chaosblink.waiting import until
+from tests.support.process_state import forget_secrets
 from tests.support.servers.redis_servers import PASSWORD, on_loopback, until_steady
 from tests.support.user_commands import chaosblink, holds, in_use, inject, is_proven, one_round, written
 
@@ -83,7 +84,7 @@ def test_a_secret_in_any_field_is_neither_in_an_error_nor_in_a_record(tmp_path, 
     platform_file.read(file := written(tmp_path, content))  # or it would be refused for another reason
     for field in every_field:
         for value in (*FORMS, SECRET, [SECRET], {SECRET: None}):
-            redaction.forget()
+            forget_secrets()
             file.write_text(json.dumps(planted(content, field, value)))
             try:
                 target = HostsTarget("a", tmp_path, "", platform_file.read(file).content, {})

@@ -101,7 +101,7 @@ def test_a_stated_pace_gets_the_usual_load_on_any_machine(machine):
 def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
     samples = [Event(at, MACHINE, {"work_us": 2700 if at else 900}) for at in range(9)]
     monkeypatch.setattr(default_load.specs, "observer", lambda *_: SimpleNamespace(processes={}))
-    monkeypatch.setattr(default_load.machine, "watched", lambda _: samples)
+    monkeypatch.setattr(default_load.machine, "_samples", lambda _: samples)
     assert default_load.slowness(Unreachable()) == 3
 
 

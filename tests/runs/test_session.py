@@ -256,7 +256,7 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     ],
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
-    monkeypatch.setattr("chaosblink.system.limits._real_cores", lambda: cores)
+    monkeypatch.setattr("chaosblink.system.limits.real_cores", lambda: cores)
     monkeypatch.setattr(
         session._target,
         "too_small",

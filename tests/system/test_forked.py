@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.system import plugins
 from chaosblink.system.forked import Forked
 from chaosblink.waiting import until
 
@@ -73,8 +74,13 @@ def test_neither_a_long_tmpdir_nor_the_files_of_the_current_folder_matter(tmp_pa
     (long := tmp_path / ("x" * 100)).mkdir()
     (tmp_path / "secrets.py").write_text("raise SystemExit('a file of the user')")
     code = (
-        "import sys; from chaosblink.system import forked; forked._context.set_forkserver_preload(['secrets']);"
+        "import sys; from chaosblink.system import forked; forked.LIBRARIES = ('secrets',);"
         "print(forked.Forked('platform', [], sys.stderr.buffer, {}).stdout.read())"
     )
     variables = {**os.environ, "TMPDIR": str(long)}
     assert b"Linux" in subprocess.check_output([sys.executable, "-P", "-c", code], cwd=tmp_path, env=variables)
+
+
+def test_every_preloaded_module_exists() -> None:
+    """The fork server ignores a module that it cannot import, and each program would silently start slower."""
+    assert "round" in plugins.every("preload")

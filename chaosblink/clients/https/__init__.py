@@ -121,6 +121,6 @@ class _Resetting(aiohttp.TCPConnector):
         return connection
 
 
-def _for_one_request(trace: aiohttp.TraceConfig) -> aiohttp.ClientSession:
+def session_for_one_request(trace: aiohttp.TraceConfig) -> aiohttp.ClientSession:
     """Return a client that sends its request once, and tells the server that the connection ends with the answer."""
     return aiohttp.ClientSession(connector=_Resetting(force_close=True), trace_configs=[trace, _sent_once()])

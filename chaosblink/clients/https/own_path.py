@@ -18,7 +18,7 @@ import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Path, Refused
-from chaosblink.clients.https import _for_one_request
+from chaosblink.clients.https import session_for_one_request
 from chaosblink.clients.https.account import Account
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
@@ -108,7 +108,7 @@ class Request:
         if body and _is_json(body):
             headers = _merged({"Content-Type": "application/json"}, headers)
         async with (
-            _for_one_request(trace) as client,
+            session_for_one_request(trace) as client,
             client.request(method, url, data=body, headers=headers, ssl=self.trust, allow_redirects=False) as answer,
         ):
             text = b""

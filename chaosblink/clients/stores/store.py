@@ -60,7 +60,7 @@ class Obstacle(Concern):
     """A concern that ends the run before it writes to the store."""
 
 
-class _LockedOut(Exception):
+class LockedOut(Exception):
     """The service answers, but no longer takes our writes. The message says why, and what the user can do."""
 
 
@@ -105,7 +105,7 @@ class Store(Reader):
     standby_reads = True
     """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
 
-    _refusals: ClassVar[tuple[str, ...]] = ()
+    lockout_reasons: ClassVar[tuple[str, ...]] = ()
     """The reasons that its writers record while they are locked out."""
 
     def __init__(self, spec: Spec, store: str) -> None:
@@ -225,6 +225,6 @@ class Store(Reader):
         """Return each server again under any other address at which the writers may reach it."""
         return []
 
-    def _unlisted_leader(self) -> Instance | None:
+    def unlisted_leader(self) -> Instance | None:
         """Return the leader that clients now reach if it is none of `servers`, at the address that leads to it."""
         return None

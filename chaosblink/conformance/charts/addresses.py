@@ -12,7 +12,7 @@ from pathlib import PurePosixPath
 from chaosblink.conformance.charts.objects import Object, each, flattened, number, plain, texts
 from chaosblink.conformance.charts.release import Container, Release, Workload, known_signs
 from chaosblink.system.text_files import FileError
-from chaosblink.system.yaml_files import _documents
+from chaosblink.system.yaml_files import kubernetes_documents
 
 _HOST = re.compile(r"([a-z][a-z0-9-]{0,62}(?:\.[a-z0-9-]{1,63}){0,6})\.?(?::([0-9]{1,5}))?")
 _URL = re.compile(r"(?<![\w+])([a-z][a-z0-9+]{0,30})://([^\s\"']+)")
@@ -153,7 +153,7 @@ def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
         yield from _in_lines(name, content)
         return
     with suppress(FileError):
-        for _, data in _documents(content, name):
+        for _, data in kubernetes_documents(content, name):
             for path, value in flattened(data):
                 parts = value if isinstance(value, list) else [value]
                 yield f"{name}\0{'.'.join(path)}", ",".join(plain(one) for one in parts if isinstance(one, str | int))

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.conformance.charts.objects import at, each, merged, text
-from chaosblink.system.yaml_files import _documents
+from chaosblink.system.yaml_files import kubernetes_documents
 
 _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
 
@@ -35,7 +35,7 @@ class ChartFiles:
         return self.files.get(name, b"").decode("utf-8-sig", "replace")
 
     def data(self, name: str) -> dict[str, Any]:
-        return next((at(data) for _, data in _documents(self.text(name), name)), {})
+        return next((at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
 
     @property
     def templates(self) -> str:

@@ -24,7 +24,7 @@ from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.environment import for_tools
 from chaosblink.system.state import write_private
-from chaosblink.system.yaml_files import _documents
+from chaosblink.system.yaml_files import kubernetes_documents
 
 PINNED, KUBERNETES = "4.2.0", "1.34.3"
 """The Helm that is fetched if the user has none, and the version of Kubernetes for which charts are rendered."""
@@ -132,7 +132,7 @@ class Renderer:
         self.skipped_schema = False
 
     def _copy(self, index: int, name: str) -> str:
-        for _, data in _documents(self.texts[name], name):
+        for _, data in kubernetes_documents(self.texts[name], name):
             if not isinstance(data, dict | None):
                 raise PlatformError(f"{name} is no values file: it must be a mapping, as in `replicas: 3`")
             self.given = merged(self.given, data or {})
@@ -201,7 +201,7 @@ class Renderer:
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
         if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
-        return at(_documents(done.stdout, "the values")[0][1], "all")
+        return at(kubernetes_documents(done.stdout, "the values")[0][1], "all")
 
     def pinned(self) -> Chart:
         """Return the rendered chart as local files that can be read again while `folder` exists."""
@@ -232,7 +232,7 @@ class Renderer:
         write_private(ours := self._folder / "repositories.yaml", theirs.read_bytes() if theirs.is_file() else b"")
         variables = {"HELM_REPOSITORY_CONFIG": str(ours), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
         advice = "run `helm dependency build` where its repositories can be reached"
-        described = _documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
+        described = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
         for index, url in enumerate(dict.fromkeys(text(one, "repository") for one in each(described, "dependencies"))):
             relative = url.removeprefix("file://")
             place = Path(os.path.normpath(copy / relative))

@@ -12,7 +12,7 @@ from typing import Any
 
 from chaosblink.instances import PlatformError
 from chaosblink.system.text_files import read_text
-from chaosblink.system.yaml_files import _documents
+from chaosblink.system.yaml_files import kubernetes_documents
 
 MOST_BYTES = 20 * 2**20
 MOST_OBJECTS = 5000
@@ -129,7 +129,7 @@ def parse(content: str, name: str) -> list[Object]:
     _check_size(len(content), name)
     marks = [(line, row[10:].strip()) for line, row in enumerate(content.split("\n")) if row.startswith("# Source: ")]
     found: list[Object] = []
-    for node, data in _documents(content, name):
+    for node, data in kubernetes_documents(content, name):
         before = bisect_right(marks, node.start_mark.line, key=lambda mark: mark[0])
         for one in each(data, "items") if text(data, "kind").endswith("List") else [data]:
             if text(one, "kind") and text(one, "apiVersion"):

@@ -22,7 +22,7 @@ from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Unknown, 
 from chaosblink.conformance.charts.start_rules import missing
 from chaosblink.report.chart_reading import VALUES
 from chaosblink.system.redaction import NAMED
-from chaosblink.system.yaml_files import _documents
+from chaosblink.system.yaml_files import kubernetes_documents
 
 _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
@@ -175,7 +175,7 @@ def _places(name: str, content: str) -> dict[Key, tuple[str, int]]:
             found.append(((*path, str(key.value)), key.start_mark.line + 1, id(value)))
             walk(value, (*path, str(key.value)))
 
-    roots = [root for root, _ in _documents(content, name)]
+    roots = [root for root, _ in kubernetes_documents(content, name)]
     for root in roots:
         walk(root, ())
     first = {node: key for key, _, node in reversed(found)}

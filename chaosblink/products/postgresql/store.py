@@ -13,7 +13,7 @@ import psycopg
 from chaosblink.clients import budget
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.store import Concern, Demand, Settings, Store, Write, _LockedOut
+from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Settings, Store, Write
 from chaosblink.components import asking
 from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.server import CATCHES_UP_S
@@ -49,7 +49,7 @@ class Postgresql(Store):
     stock_clients = ("psycopg_pool", "SQLAlchemy")
     place_keys = ("dbname",)
     names_servers = finds_stock_writes = True
-    _refusals = ("28P01", "28000", "42P01", "login-refused")
+    lockout_reasons = ("28P01", "28000", "42P01", "login-refused")
 
     def writer(self, path: PathSpec) -> Path:
         return PostgresqlPath(self.spec, path)
@@ -102,7 +102,7 @@ class Postgresql(Store):
             link.execute("SET LOCAL statement_timeout = 0")
             return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
 
-    def _unlisted_leader(self) -> Instance | None:
+    def unlisted_leader(self) -> Instance | None:
         service, known = Instance("", self.name, 0, self._route.address, self._route.port, ""), self.spec.known
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
         [said] = asking.reply_or_raise(question, service, known, PATIENCE_S)
@@ -116,7 +116,7 @@ class Postgresql(Store):
         name = authority(said["address"], said["port"]) if said["address"] else said["identity"]
         if not said["has_table"]:
             moved = f"the service of PostgreSQL has moved to {name}, which the platform file does not list"
-            raise _LockedOut(f"{moved}; copy {self.scratch} there too")
+            raise LockedOut(f"{moved}; copy {self.scratch} there too")
         return replace(service, name=name)
 
     def version(self, instance: Instance) -> str:

@@ -45,7 +45,7 @@ class Redis(Store):
     stock_clients = ("redis-py", "redis-py+Sentinel")
     place_keys = ("db",)
     names_servers = may_lose = finds_stock_writes = True
-    _refusals = ("WRONGPASS", "NOAUTH", "no-master")
+    lockout_reasons = ("WRONGPASS", "NOAUTH", "no-master")
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
@@ -156,7 +156,7 @@ class Redis(Store):
                 ]
         return found
 
-    def _unlisted_leader(self) -> Instance | None:
+    def unlisted_leader(self) -> Instance | None:
         if not (leader := self._reached_by_clients()):
             return None
         run_id = self._run_id(leader)

@@ -13,7 +13,7 @@ import tenacity
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.store import Concern, Demand, Obstacle, Settings, Store, Write, _LockedOut
+from chaosblink.clients.stores.store import Concern, Demand, LockedOut, Obstacle, Settings, Store, Write
 from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of
@@ -40,7 +40,7 @@ class Vault(Store):
     libraries = ("hvac",)
     stock_clients = ("hvac",)
     finds_stock_writes = True
-    _refusals = ("http-403",)
+    lockout_reasons = ("http-403",)
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
@@ -113,7 +113,7 @@ class Vault(Store):
         link.timeout = httpx.Timeout(LIST_WITHIN_S)
         return link
 
-    def _unlisted_leader(self) -> Instance | None:
+    def unlisted_leader(self) -> Instance | None:
         for way in self._route.ways():
             with contextlib.suppress(httpx.HTTPError):
                 return self._unlisted_behind(Instance("", self.name, 0, way.address, way.port, ""))
@@ -123,7 +123,7 @@ class Vault(Store):
         self._token = self._log_in(service)
         with self._as_client(service) as link:
             if link.request("LIST", self._folder, timeout=PATIENCE_S).status_code == 403:
-                raise _LockedOut("Vault no longer accepts our token; keep the current one in a `file:`, or use another")
+                raise LockedOut("Vault no longer accepts our token; keep the current one in a `file:`, or use another")
         address = self._leader_of(service)["leader_address"]
         for listed in self.servers:
             with contextlib.suppress(httpx.HTTPError):

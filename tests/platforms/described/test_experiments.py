@@ -20,6 +20,7 @@ from chaosblink.system import plugins
 from tests.support.described.guide import ROOT, blocks
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP, written
+from tests.support.process_state import forget_entry_points
 
 IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
 EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service", "rules-still-hold"}
@@ -170,9 +171,9 @@ def etcd(tmp_path, monkeypatch):
     (about / "METADATA").write_text("Name: chaosblink-etcd\n")
     (about / "entry_points.txt").write_text("[chaosblink.stores]\netcd = chaosblink_etcd:Etcd\nbad = absent:Store\n")
     monkeypatch.setattr(sys, "path", [str(tmp_path), str(ROOT / "examples/etcd"), *sys.path])
-    plugins.forget()
+    forget_entry_points()
     yield "etcd: {namespace: etcd, selector: app=etcd, service: 'etcd:2379'}"
-    plugins.forget()
+    forget_entry_points()
 
 
 def test_another_packages_store_gets_experiments_and_promises_and_travels_with_the_run(etcd, tmp_path):

@@ -8,7 +8,7 @@ import yaml
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import components
-from chaosblink.experiments import file_choice, for_platform, single_points
+from chaosblink.experiments import file_choice, for_platform, server_groups, single_points
 from chaosblink.experiments.methods import Description
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -173,7 +173,7 @@ def test_a_server_stays_away_until_a_delayed_effect_can_show(opened, settings, s
 
 def test_a_misspelt_name_is_refused_instead_of_left_out(opened):
     target = opened(groups={"zone-a": ["node-0", "cach-1"]}, accepted_single_points=["zone-a", "prox"])
-    group, accepted = taking_away.unknown_names(target)
+    group, accepted = server_groups.unknown_names(target)
     assert re.fullmatch(r"groups\.zone-a: the file has no entry or server cach-1, .* did you mean cache-1\?", group)
     assert re.fullmatch(r"accepted_single_points: .* did you mean proxy\?", accepted)
     with pytest.raises(PlatformError, match="cach-1"):

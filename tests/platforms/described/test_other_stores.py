@@ -7,10 +7,10 @@ import pytest
 
 from chaosblink.platforms.file import platform_file
 from chaosblink.runs.preflight import remedy
-from chaosblink.system import plugins
 from chaosblink.system.text_files import FileError
 from tests.support.advice import advice_on
 from tests.support.described.shop import box
+from tests.support.process_state import forget_entry_points
 
 MODULE = """
 from chaosblink.clients.stores import Store
@@ -49,9 +49,9 @@ def installed(tmp_path, monkeypatch):
     (about / "METADATA").write_text("Name: ledger\nVersion: 1\n")
     (about / "entry_points.txt").write_text("[chaosblink.stores]\nledger = own_ledger:Ledger\n")
     monkeypatch.syspath_prepend(tmp_path)
-    plugins.forget()
+    forget_entry_points()
     yield
-    plugins.forget()
+    forget_entry_points()
     sys.modules.pop("own_ledger", None)
 
 

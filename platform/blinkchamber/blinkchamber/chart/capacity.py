@@ -7,7 +7,6 @@ import os
 import platform
 import resource
 import subprocess
-import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -17,9 +16,9 @@ from typing import Any, NamedTuple
 import psutil
 
 from blinkchamber.components.identity import runs_program
-from chaosblink.observer.machine import watched
+from chaosblink.observer.machine import slowness
 from chaosblink.system.environment import for_tools
-from chaosblink.system.limits import _real_cores, allowed_cores, control_groups, numbers_in
+from chaosblink.system.limits import allowed_cores, control_groups, numbers_in, real_cores
 
 GIB = 2**30
 
@@ -152,15 +151,15 @@ def here(root: Path = Path("/")) -> Machine:
     for group in control_groups("pids", root):
         for most in numbers_in(group / "pids.max"):
             processes = min(processes, most - sum(numbers_in(group / "pids.current")))
-    return Machine(min(allowed_cores(root), _real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
+    return Machine(min(allowed_cores(root), real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
 
 
 def at_its_speed(machine: Machine) -> Machine:
     """Return a slow machine with as many cores of the reference machine as its own are worth."""
-    from chaosblink.judgement.slowness import SLOW, Slowness  # the checkers are slow to import
+    from chaosblink.judgement.slowness import SLOW  # the checkers are slow to import
 
-    slowness = Slowness(watched()).between(0, sys.maxsize)
-    return replace(machine, cores=round(machine.cores / slowness, 1), is_slow=True) if slowness >= SLOW else machine
+    factor = slowness()
+    return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW else machine
 
 
 def _engines_machine() -> Machine:
@@ -170,8 +169,8 @@ def _engines_machine() -> Machine:
             command = [engine, "info", "--format", fields]
             said = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
             threads, memory = map(int, said.split())
-            return Machine(min(threads, _real_cores()), memory / GIB)
-    return Machine(_real_cores(), psutil.virtual_memory().total / GIB)
+            return Machine(min(threads, real_cores()), memory / GIB)
+    return Machine(real_cores(), psutil.virtual_memory().total / GIB)
 
 
 def _statistic(file: Path, name: str) -> float:

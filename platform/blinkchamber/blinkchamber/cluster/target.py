@@ -90,7 +90,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return capacity.why_absent(component, where, self.settings)
 
     def too_small(self, cores: int) -> str:
-        fits = limits._real_cores() >= cores or not chart_names.selects_kind(self.options)
+        fits = limits.real_cores() >= cores or not chart_names.selects_kind(self.options)
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property

@@ -1,0 +1,53 @@
+"""Finds the servers that a platform file names in its groups and among its accepted single points of failure.
+
+Such a name is that of a server, of an entry in the file, or of a machine or node, so it may stand for several servers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from chaosblink.components.other_servers import PREFIX
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms import Target, selectors
+from chaosblink.platforms.file.server_keys import ACCEPTED, GROUPS
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.system.schemas import did_you_mean
+
+
+def selector_of(instances: list[Instance]) -> str:
+    """Return the selector of exactly these instances."""
+    return selectors.AND.join(map(selectors.name_of, instances))
+
+
+def names_of(target: Target, instance: Instance) -> set[str]:
+    """Return the names by which the file may refer to a server: its own, its entry's, and its machine's or node's."""
+    names = {instance.name, instance.component.removeprefix(PREFIX), instance.node}
+    if isinstance(target, HostsTarget):
+        server = target.server(instance)
+        names |= {server.name, server.host.destination}
+    return {each for name in names for each in (name, name.rpartition("@")[2]) if each}
+
+
+def members(target: Target, group: str) -> list[Instance]:
+    """Return the servers of a group; PlatformError unless each of its names still means one."""
+    if group not in (groups := target.settings.get(GROUPS, {})):
+        raise PlatformError(f"the platform file has no group {group!r}{did_you_mean(group, groups)}")
+    if wrong := next(_unknown(target, f"{GROUPS}.{group}", groups[group]), ""):
+        raise PlatformError(wrong)
+    return [each for each in target.instances() if names_of(target, each) & {*groups[group]}]
+
+
+def unknown_names(target: Target) -> Iterator[str]:
+    """Yield a line for each member of a group, and each accepted single point, that the platform does not have."""
+    groups = target.settings.get(GROUPS, {})
+    for group, names in groups.items():
+        yield from _unknown(target, f"{GROUPS}.{group}", names)
+    yield from _unknown(target, ACCEPTED, [name for name in target.settings.get(ACCEPTED, ()) if name not in groups])
+
+
+def _unknown(target: Target, key: str, names: list[str]) -> Iterator[str]:
+    known = {name for each in (target.instances() if names else ()) for name in names_of(target, each)}
+    for name in (name for name in names if name not in known):
+        hint = did_you_mean(name, known) or f"; there are {', '.join(sorted(known))}"
+        yield f"{key}: the file has no entry or server {name}, and no server on a machine of that name{hint}"

@@ -1,0 +1,178 @@
+"""The experiment of `chaosblink watch`, in which the user's own maintenance takes the place of the fault.
+
+It has no file. Its content, its bounds and its promises follow from the platform's description. The package
+`chaosblink.maintenance` carries it out.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from typing import Any
+
+from chaosblink import components
+from chaosblink.clients import stores, workload
+from chaosblink.clients.paths import LOGIN_PATH, logins_of
+from chaosblink.clients.spec import Spec
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.experiments import experiment, for_platform, methods
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.options import Options
+from chaosblink.history import store_of
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.promises import Promise
+from chaosblink.platforms import Target
+from chaosblink.platforms.file.method_settings import Description, Settings
+from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.kubernetes import names
+from chaosblink.system import plugins, yaml_files
+from chaosblink.system.environment import MAILBOX
+
+NAME = "watched-maintenance"
+LONGEST_S = 3600
+"""Seconds for which a maintenance is watched at most, because its whole recording is judged in memory."""
+_OF_EVERY_ROUND = ("sessions", "recording", "normal_service", "rules_still_hold")
+"""The checkers of the engine's promises that also apply to a maintenance."""
+
+
+@dataclass(frozen=True, slots=True)
+class Maintenance(Experiment):
+    """The experiment in which the user's maintenance takes the place of the fault."""
+
+    @property
+    def sees_recovery(self) -> bool:
+        """False, so that its round is never repeated."""
+        return False
+
+
+def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
+    """Return the experiment if the options name it; PlatformError if they ask for more than its one round."""
+    if NAME not in options.experiments:
+        return None
+    if not (os.environ.get(MAILBOX) or names.in_pod()):  # in a cluster, `watch` waits outside the pod
+        raise PlatformError(f"{NAME} needs your command: use `chaosblink watch -- COMMAND`")
+    if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
+        raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
+    description = _description_of(parts)
+    parsed = experiment.parsed(Path(NAME), _content(description))
+    return replace(
+        Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
+        called=NAME,
+        set_number=1,
+        back_within_s=_longest_bounds(description).back_within,
+        redis_wait=description.settings(SERVERS, NAME).redis_wait,
+    )
+
+
+def promised(watched: Maintenance, target: Target) -> list[Promise]:
+    """Return the promises that judge the maintenance on a platform that is open."""
+    parts, copies = (target.parts, target.copies) if isinstance(target, FileTarget) else (None, {})
+    description, spec = _description_of(parts), workload.clients(target, NAME, target.state, [])
+    own = [_not_run_if_managed(each, description) for each in _own_promises(spec, description, copies)]
+    return own + _usual_promises(watched, description, copies)
+
+
+def _description_of(parts: Parts | None) -> Description:
+    """Return the platform file or, without one, the bounds that the installed platform has for a maintenance."""
+    if parts is not None:
+        return Description(parts.content)
+    files = [each.MAINTENANCE for each in plugins.every("promises").values() if hasattr(each, "MAINTENANCE")]
+    return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
+
+
+def _longest_bounds(description: Description) -> Settings:
+    """Return the longest bounds of all components, because a maintenance may touch any of them."""
+    every = [description.settings(name, NAME) for name in description.components or [SERVERS]]
+    return Settings(max(each.back_within for each in every), max(each.redundant_within for each in every))
+
+
+def _content(description: Description) -> dict[str, Any]:
+    """Return the experiment as the Chaos Toolkit reads it."""
+    bounds = _longest_bounds(description)
+    arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.LATE_S}
+    provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
+    own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
+    return {
+        "title": "Your maintenance",
+        "description": "The clients go on while your own procedure runs. BlinkChaos injects no fault.",
+        "tags": [SERVERS, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
+        "extensions": [{"name": "chaosblink", **own}],
+        "runtime": {"hypothesis": {"strategy": "before-method-only"}},
+        "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
+        "method": [{"type": "action", "name": "watch the maintenance", "provider": provider}],
+    }
+
+
+def _own_promises(spec: Spec, description: Description, copies: dict[str, int]) -> list[Promise]:
+    """Return the promises that only a maintenance has; `copies` is the number of each store's servers."""
+    promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
+    paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
+    for name in dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec)):
+        own = [path for path in paths if store_of(path).partition("-")[0] == name and not path.endswith("/read")]
+        promises += [replace(each, component=name) for each in _store_promises(name, own, description, copies)]
+    bounds = _longest_bounds(description)
+    if logins_of(spec).offered:
+        promise = _outage_promise("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
+        promises.append(replace(promise, component=logins_of(spec).component))
+    if ms := 1000 * description.settings(SERVERS, NAME).total_outage:
+        sentence = "All interruptions together last at most {bound}"
+        total = _promise("total-outage-during-maintenance", sentence, "total_outage", ms, "ms")
+        promises.append(replace(total, reason="total_outage"))
+    sentence = "Every server is back in service within {bound} after the maintenance"
+    whole = _promise("redundant-again", sentence, "redundancy", 1000 * bounds.redundant_within, "ms", since="heal")
+    promises.append(replace(whole, reason="The longest redundant_within"))
+    return promises
+
+
+def _store_promises(name: str, paths: list[str], description: Description, copies: dict[str, int]) -> Iterator[Promise]:
+    """Yield one store's promises: about lost writes, about outages of its client `paths`, and about two leaders."""
+    store, title, settings = stores.kind(name), components.KNOWN[name].title, description.settings(name, NAME)
+    assert store
+    read = {"stores": name, "copies": copies}
+    if ms := 1000 * settings.may_lose:
+        sentence = f"{title} loses only writes that it acknowledged within {{bound}} of an interruption or a failover"
+        loss = _promise(f"{name}-loss-is-bounded", sentence, "bounded_loss", ms, "ms", side="around", **read)
+        yield replace(loss, reason=f"{name}.may_lose")
+    else:
+        sentence = f"{title} loses no write that it acknowledged to our clients"
+        yield _promise(f"{name}-loses-nothing", sentence, "durability", 0, "writes", **read)
+    yield _outage_promise(f"{name}-writes", f"Writes to {title}", "each_outage", settings.back_within, paths=paths)
+    if store.stock_clients:
+        subject = f"Our stock clients of {title}"
+        yield _outage_promise(f"{name}-applications", subject, "each_stock_outage", settings.back_within, stores=name)
+    if store.names_servers and not store.server.all_write:
+        sentence = f"Two leaders of {title} never accept writes at the same time"
+        yield _promise(f"{name}-one-leader-at-a-time", sentence, "leaders_take_turns", 0, "writes", stores=name)
+
+
+def _outage_promise(name: str, subject: str, checker: str, seconds: int, **arguments: Any) -> Promise:
+    sentence = f"{subject} never stop for more than {{bound}} during the maintenance"
+    made = _promise(f"{name}-during-maintenance", sentence, checker, 1000 * seconds, "ms at a time", **arguments)
+    return replace(made, reason="back_within", bound_key="back_within")
+
+
+def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **arguments: Any) -> Promise:
+    reason, source = "Planned work should do no harm.", "docs/guides/maintenance.md"
+    made = Promise(name, sentence, SERVERS, [NAME], checker, bound, unit, reason, source, arguments)
+    return replace(made, case_name=sentence.replace("{bound}", "the limit"))
+
+
+def _not_run_if_managed(promise: Promise, description: Description) -> Promise:
+    """Report a promise as not run if it needs every server, because a managed service shows only its leader."""
+    if description.managed and checker(promise.checker).needs_servers:
+        return replace(promise, checker="not_run", arguments={"why": for_platform.ONLY_LEADER})
+    return promise
+
+
+def _usual_promises(watched: Maintenance, description: Description, copies: dict[str, int]) -> list[Promise]:
+    """Return the promises of every round, and those about the user's application, including its `may_lose`."""
+    applications = {*description.paths, "locustfile"}
+    every = for_platform.promised([watched], description, copies)
+    usual = [each for each in every if each.checker in _OF_EVERY_ROUND or each.component in applications]
+    of_one_fault = for_platform.promised([replace(watched, tags=(SERVERS,))], description, copies)
+    usual += [each for each in of_one_fault if each.checker == "bounded_loss" and each.component in applications]
+    return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in usual]
