@@ -18,7 +18,7 @@ from locust import FastHttpUser
 from locust.exception import StopTest
 
 from chaosblink.components.tls import CHEAP_CURVE, lenient
-from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login, userinfo
+from chaosblink.products.identity.login import Login, LoginFailed, Person, Request, Response, Tokens, login, userinfo
 
 NETWORK_TIMEOUT_S = 10.0
 T = TypeVar("T")
@@ -111,7 +111,7 @@ class IdentityUser(FastHttpUser):
                     verdict.failure(_why(failure, request, verdict))
                     return None
 
-    def _judged(self, request: Request, judge: Callable[[Answer], T]) -> T | None:
+    def _judged(self, request: Request, judge: Callable[[Response], T]) -> T | None:
         """Send a request and return `judge`'s result; None if it raises LoginFailed, which is reported as a failure."""
         with self._send(request) as verdict:
             try:
@@ -169,10 +169,10 @@ def _load_once(context: Any, ca_file: str, _written_at: int) -> None:
     context.load_verify_locations(ca_file)
 
 
-def _answer(verdict: Any) -> Answer:
+def _answer(verdict: Any) -> Response:
     headers = {name.lower(): value for name, value in (verdict.headers or {}).items()}
     cookies = tuple(value for name, value in (verdict.headers or {}).items() if name.lower() == "set-cookie")
-    return Answer(verdict.status_code or 0, headers, verdict.content or b"", cookies)
+    return Response(verdict.status_code or 0, headers, verdict.content or b"", cookies)
 
 
 def _why(failure: LoginFailed, request: Request, verdict: Any) -> str:

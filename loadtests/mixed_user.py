@@ -11,7 +11,7 @@ from locust import task
 from locust.exception import StopUser
 from mix import MIXES
 
-from chaosblink.products.identity.login import Answer, Tokens, check, userinfo
+from chaosblink.products.identity.login import Response, Tokens, check, userinfo
 
 
 class MixedUser(IdentityUser):
@@ -73,11 +73,11 @@ class MixedUser(IdentityUser):
         return found
 
 
-def _introspected(answer: Answer, tokens: Tokens) -> Tokens:
+def _introspected(answer: Response, tokens: Tokens) -> Tokens:
     token_requests.introspected(answer, tokens)
     return tokens
 
 
-def _looked(answer: Answer, tokens: Tokens) -> Tokens:
+def _looked(answer: Response, tokens: Tokens) -> Tokens:
     check("userinfo", answer)
     return tokens

@@ -17,7 +17,7 @@ from locust import task
 
 from chaosblink.components.tls import lenient
 from chaosblink.products.identity import openid
-from chaosblink.products.identity.login import Answer, Login, LoginFailed, Request
+from chaosblink.products.identity.login import Login, LoginFailed, Request, Response
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 
 
@@ -75,7 +75,7 @@ def _trust() -> Any:
     return lenient(gevent.ssl.create_default_context())
 
 
-def _ended(answer: Answer) -> bool:
+def _ended(answer: Response) -> bool:
     if not openid.has_ended(answer):
         raise LoginFailed(f"logout:{answer.status}")
     return True

@@ -7,7 +7,7 @@ import json
 from typing import Any
 from urllib.parse import quote_plus, urlencode
 
-from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, Tokens
+from chaosblink.products.identity.login import LoginFailed, Person, Request, Response, Tokens
 
 FORM = "application/x-www-form-urlencoded"
 API_CLIENT = "blinkchamber-api"
@@ -19,7 +19,7 @@ def refresh(person: Person, tokens: Tokens) -> Request:
     return Request("refresh", "POST", "/oauth/v2/token", {"content-type": FORM}, urlencode(form).encode())
 
 
-def renewed(answer: Answer, before: Tokens) -> Tokens:
+def renewed(answer: Response, before: Tokens) -> Tokens:
     """Return the renewed tokens; LoginFailed if there are none or the refresh token was not rotated."""
     told = _object("refresh", answer)
     access, fresh = told.get("access_token", ""), told.get("refresh_token", "")
@@ -37,7 +37,7 @@ def introspect(tokens: Tokens, api_secret: str, api: str = API_CLIENT) -> Reques
     return Request("introspect", "POST", "/oauth/v2/introspect", headers, form)
 
 
-def introspected(answer: Answer, tokens: Tokens) -> None:
+def introspected(answer: Response, tokens: Tokens) -> None:
     """Raise LoginFailed unless the token is active and belongs to its user."""
     told = _object("introspect", answer)
     if told.get("active") is not True:
@@ -52,7 +52,7 @@ def find_user(person: Person) -> Request:
     return _service(person, "machine-setup", "POST", "/v2/users", body)
 
 
-def organization_of(answer: Answer) -> str:
+def organization_of(answer: Response) -> str:
     """Return the id of the organization of the user who was found; LoginFailed if there is none."""
     try:
         return str(_object("machine-setup", answer)["result"][0]["details"]["resourceOwner"])
@@ -83,7 +83,7 @@ def machine_login(name: str, secret: str) -> Request:
     return Request("machine-login", "POST", "/oauth/v2/token", headers, form)
 
 
-def value(step: str, answer: Answer, name: str) -> str:
+def value(step: str, answer: Response, name: str) -> str:
     """Return a field of the answer; LoginFailed if it is missing."""
     found = _object(step, answer).get(name)
     if not found:
@@ -96,7 +96,7 @@ def _service(person: Person, step: str, method: str, target: str, body: dict[str
     return Request(step, method, target, headers, json.dumps(body).encode())
 
 
-def _object(step: str, answer: Answer) -> dict[str, Any]:
+def _object(step: str, answer: Response) -> dict[str, Any]:
     if not 200 <= answer.status < 300:
         raise LoginFailed(f"{step}:{answer.status}")
     try:

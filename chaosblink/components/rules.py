@@ -132,7 +132,7 @@ def _queued_s(thread: int) -> float:
     return 0.0
 
 
-class _Calls:
+class SharedCalls:
     """Runs each distinct call once, in a daemon thread, so that a hung server cannot hold up the command.
 
     Time in which this process is held up does not count against the servers. The thread that made it notes how late
@@ -211,7 +211,7 @@ class Servers:
     """The entries of the platform file; empty without a file."""
     had: tuple[str, ...]
     """What the rule found `Present` before a fault."""
-    _calls: _Calls
+    _calls: SharedCalls
     gaps: list[Exception] = field(default_factory=list)
     """Why some servers could not be read. With a gap, a rule may fail but cannot pass."""
 
@@ -244,7 +244,7 @@ class Servers:
     @property
     def followers(self) -> list[Instance]:
         """All servers but the leader; behind an endpoint, the rule is not checked."""
-        self._need_servers()
+        self.need_single_servers()
         return [one for one in self.answers if one != self.leader]
 
     @property
@@ -257,7 +257,7 @@ class Servers:
         """Return a fix that is safe only while every server is in service, or else the step that must come first."""
         return fix if self.is_healthy else "first bring every server into service, then ask again for the next step"
 
-    def _need_servers(self) -> None:
+    def need_single_servers(self) -> None:
         if self.is_endpoint:
             raise NotChecked("an endpoint shows only the leader", "name the servers in the platform file, if you can")
 
@@ -291,7 +291,7 @@ class Servers:
 
     def compared(self, reader: Reader[T]) -> dict[str, T]:
         """Like `each`, for a rule that needs at least two servers."""
-        self._need_servers()
+        self.need_single_servers()
         if len(self.answers) < 2:
             self.need_all_listed()
             raise NotApplicable

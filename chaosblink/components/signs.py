@@ -19,7 +19,7 @@ IN_FRONT = re.compile("pool|bouncer|proxy|exporter|pgcat|odyssey")
 
 
 @dataclass(frozen=True, slots=True)
-class Product:
+class Installer:
     """A chart, an operator or an image that installs servers."""
 
     name: str
@@ -51,15 +51,15 @@ class Product:
     """Recognizes it without labels: in a container's image, its command or the name of one of its variables."""
 
 
-UNKNOWN = Product("", "", ())
+UNKNOWN_INSTALLER = Installer("", "", ())
 """Stands for servers that were installed in any other way."""
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class ContainerFacts:
     """What `describe` has found in a server's container."""
 
-    product: Product
+    product: Installer
     port: int
     plain: Mapping[str, str]
     """The values of `Signs.variables` that the container has as text."""
@@ -160,7 +160,7 @@ class Signs:
     variables: Variables = field(default_factory=dict)
     other_keys: Variables = field(default_factory=dict)
     """Other names of an account's values in the Secrets of `products`."""
-    products: tuple[Product, ...] = ()
+    products: tuple[Installer, ...] = ()
     pooler: str = ""
     """The kind of server that may stand in front of it."""
     pooler_ports: tuple[int, ...] = ()
@@ -188,26 +188,28 @@ class Signs:
         """Ask a platform's servers, which are all in service, who belongs to their cluster."""
         return Members()
 
-    def settings(self, seen: Seen) -> dict[str, Guess]:  # noqa: ARG002
+    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:  # noqa: ARG002
         """Propose the entry's own settings."""
         return {}
 
-    def uses_tls(self, seen: Seen) -> bool:  # noqa: ARG002
+    def uses_tls(self, seen: ContainerFacts) -> bool:  # noqa: ARG002
         """Return whether clients will need the servers' CA."""
         return False
 
-    def _injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:  # noqa: ARG002
+    def injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:  # noqa: ARG002
         """Return the files, each with one bare secret, that this product's agent puts into such a pod."""
         return []
 
-    def variables_of(self, product: Product, kind: str) -> Variables:
+    def variables_of(self, product: Installer, kind: str) -> Variables:
         """Return the variables that tell the account of a product's servers."""
         return product.variables.get(kind, self.variables)
 
-    def product_of(self, image: str, command: str, variables: Iterable[str]) -> Product:
+    def product_of(self, image: str, command: str, variables: Iterable[str]) -> Installer:
         """Return what installed a container that has no labels."""
         text = "\n".join([image_name(image), command, *variables])
-        return next((each for each in self.products if each.pattern and re.search(each.pattern, text)), UNKNOWN)
+        return next(
+            (each for each in self.products if each.pattern and re.search(each.pattern, text)), UNKNOWN_INSTALLER
+        )
 
 
 def every() -> dict[str, Signs]:

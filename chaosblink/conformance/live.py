@@ -24,12 +24,12 @@ from chaosblink.components.rules import (
     Risk,
     Rule,
     Servers,
+    SharedCalls,
     Unexamined,
-    _Calls,
 )
 from chaosblink.components.server import Server
 from chaosblink.conformance.members_rule import members_rule
-from chaosblink.discovery.members import cluster_id, product_of
+from chaosblink.discovery.members import cluster_id, discovery_of
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.recording.rule_results import (
     FAIL,
@@ -65,7 +65,7 @@ def rules_of(kind: type[Server]) -> list[Rule]:
         if not rules or any(each.component not in components.KNOWN for each in rules):
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
         found += [each for each in rules if each.component == kind.name]
-    if own and product_of(kind.name) and all(each.name != f"{kind.name}-members" for each in found):
+    if own and discovery_of(kind.name) and all(each.name != f"{kind.name}-members" for each in found):
         found.append(members_rule(kind.name, kind.title, _in_service_rule(kind).experiment))
     return list({each.name: each for each in found}.values())
 
@@ -84,7 +84,7 @@ def apply_rules(
     had = {each.rule: each.present for each in before}
     importlib.import_module("chaosblink.components.asking")  # so that loading it does not count as a server's time
     target.services()
-    calls = _Calls(within_s)
+    calls = SharedCalls(within_s)
 
     def judge(rule: Rule, component: Server) -> RuleResult | None:
         if rule.name in off:
@@ -112,14 +112,14 @@ def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
     return replace(result, store=store) if components.KNOWN[store].leading else result
 
 
-def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
+def _roles(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
     asked = {one: calls.start(_answer_and_cluster, component, one, calls) for one in component.instances()}
     sets = component._by_set(list(asked)).values()
     return [_of_one_cluster({one: asked[one].result() for one in members}) for members in sets]
 
 
-def _answer_and_cluster(component: Server, server: Instance, calls: _Calls) -> tuple[Answer, str]:
+def _answer_and_cluster(component: Server, server: Instance, calls: SharedCalls) -> tuple[Answer, str]:
     answer = _answer(component, server, calls)
     return answer, cluster_id(component, server) if answer.role else ""
 
@@ -134,7 +134,7 @@ def _of_one_cluster(said: dict[Instance, tuple[Answer, str]]) -> dict[Instance, 
     return answers | {one: stranger for one, its in ids.items() if its != ids[member]}
 
 
-def _answer(component: Server, server: Instance, calls: _Calls) -> Answer:
+def _answer(component: Server, server: Instance, calls: SharedCalls) -> Answer:
     """Do not ask a stopped container: it has no address, which a client would take for this machine."""
     if not server.address:
         return Answer("", trouble="is silent (not running)")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, Rule, Servers
-from chaosblink.discovery.members import differences
+from chaosblink.discovery.members import compare_members
 
 
 def members_rule(kind: str, title: str, experiment: str, check: Callable[[Servers], Found] | None = None) -> Rule:
@@ -20,7 +20,9 @@ def members_rule(kind: str, title: str, experiment: str, check: Callable[[Server
 def _members(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
-    unlisted, unmatched = differences(servers.component, [one for one, said in servers.answers.items() if said.role])
+    unlisted, unmatched = compare_members(
+        servers.component, [one for one, said in servers.answers.items() if said.role]
+    )
     if (surplus := len(unlisted) - len(unmatched)) <= servers.unlisted:
         raise NotApplicable
     yield f"the list of servers lacks {f'{surplus} of ' if unmatched else ''}{', '.join(map(str, unlisted))}"

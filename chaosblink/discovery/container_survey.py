@@ -36,15 +36,15 @@ MOST_PORTS = 6
 """Each port that does not answer takes seconds."""
 
 
-class Member(NamedTuple):
+class ContainerServer(NamedTuple):
     """A server in a container, and the port on which it listens there."""
 
-    found: Found
+    found: RunningContainer
     port: int
     told: Told
 
 
-class Found:
+class RunningContainer:
     """A running container."""
 
     def __init__(self, told: engine.Inspected, shell: Shell | None = None, place: dict[str, str] | None = None) -> None:
@@ -93,20 +93,20 @@ class Found:
             sockets = {inode: port for inode, port in sockets.items() if f"socket:[{inode}]" in held}
         return sorted(set(sockets.values()))
 
-    def members(self) -> list[Member]:
+    def members(self) -> list[ContainerServer]:
         """Return the servers in it. A port is only asked in the protocol of a program that the container runs."""
-        answered: dict[str, Member] = {}
+        answered: dict[str, ContainerServer] = {}
         for kind in (suspected := self._suspected()):
             for port in self._ports_for(kind) if kind not in answered else ():
                 answer = self.ask(port, kind, self)
                 if answer and answer.own_port in (0, port) and port not in {each.port for each in answered.values()}:
-                    answered.setdefault(answer.kind, Member(self, port, answer))
+                    answered.setdefault(answer.kind, ContainerServer(self, port, answer))
                 if kind in answered:
                     break
         silent = [kind for kind in suspected if self._may_be(kind)]
         return list(answered.values()) or [self._unasked(kind) for kind in silent[:1]]
 
-    def ask(self, port: int, kind: str, owner: Found) -> Told | None:
+    def ask(self, port: int, kind: str, owner: RunningContainer) -> Told | None:
         """Ask one of its ports with the accounts of `owner`, which is itself or a server behind it."""
         known = components.KNOWN[kind].signs()
         if not (place := self.reached_at(port)):
@@ -159,14 +159,14 @@ class Found:
         ports = self.listening or list(dict.fromkeys([*written, *self.ports, usual[0]]))
         return sorted(ports, key=lambda port: (port not in usual, port not in written))[:MOST_PORTS]
 
-    def _unasked(self, kind: str) -> Member:
+    def _unasked(self, kind: str) -> ContainerServer:
         port, known = self._ports_for(kind)[0], components.KNOWN[kind].signs()
         facts = Told(kind)
         if self._shell and not self.reached_at(port):
             facts = replace(facts, note=f"this machine cannot reach its port {port}: publish it")
         elif self._shell and type(known).ask is not Signs.ask:
             facts = replace(facts, note=f"it did not answer on port {port}; if it uses TLS, add ca.crt to the account")
-        return Member(self, port, replace(facts, answered=False))
+        return ContainerServer(self, port, replace(facts, answered=False))
 
     @cached_property
     def _seen(self) -> str:

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from chaosblink import components
-from chaosblink.components.signs import Guess, Seen
+from chaosblink.components.signs import ContainerFacts, Guess
 from chaosblink.discovery import server_proposals
-from chaosblink.discovery.container_survey import Found, Member
+from chaosblink.discovery.container_survey import ContainerServer, RunningContainer
 from chaosblink.instances import PlatformError, authority, refuse
 from chaosblink.platforms.file.method_settings import LONGEST_S, Settings
 from chaosblink.platforms.file.platform_file import ACCOUNT
@@ -24,7 +24,7 @@ PLAIN = re.compile(r"[A-Za-z][\w./-]*|[\d.]+:\d+|\d+s")
 WORDS_OF_YAML = ("null", "true", "false", "yes", "no", "on", "off")
 ASKED_THROUGH_PROXY = 3
 """New connections that must all reach the leader, so that a port which takes turns among the servers is not chosen."""
-ByKind = dict[str, list[Member]]
+ByKind = dict[str, list[ContainerServer]]
 
 
 def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> str:
@@ -35,7 +35,7 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
     with Shell(Host.of(place)) as shell:
         chosen = [*(_of_project(shell, place["engine"], project) if project else ()), *names]
         inspected = engine.inspect(shell, place["engine"], list(dict.fromkeys(chosen)))
-        everything = sorted((Found(each, shell, place) for each in inspected), key=lambda each: each.name)
+        everything = sorted((RunningContainer(each, shell, place) for each in inspected), key=lambda each: each.name)
         by_kind, left_out = _clusters([member for each in everything for member in each.members()])
         if not by_kind:
             refuse(f"{each.found.name}: {each.told.unsupported}" for each in left_out[:1] if each.told.unsupported)
@@ -53,13 +53,13 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
     return "\n".join(lines)
 
 
-def running(where: dict[str, str]) -> dict[str, list[Found]]:
+def running(where: dict[str, str]) -> dict[str, list[RunningContainer]]:
     """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
     place, found = engine.find(where), defaultdict(list)
     with Shell(Host.of(place)) as shell:
         names = shell.run(f"{place['engine']} ps --format '{{{{.Names}}}}' 2>/dev/null").split()
         for each in engine.inspect(shell, place["engine"], names) if names else ():
-            found[(each["Config"].get("Labels") or {}).get(PROJECT, "")].append(Found(each))
+            found[(each["Config"].get("Labels") or {}).get(PROJECT, "")].append(RunningContainer(each))
     return found
 
 
@@ -76,7 +76,7 @@ def _of_project(shell: Shell, program: str, project: str) -> list[str]:
     raise PlatformError(f"{program} runs no container of the Compose project {project!r}; {there}")
 
 
-def _clusters(members: list[Member]) -> tuple[ByKind, list[Member]]:
+def _clusters(members: list[ContainerServer]) -> tuple[ByKind, list[ContainerServer]]:
     """Return the largest cluster of each kind, and the servers that say that they are not in it."""
     by_kind: ByKind = {}
     left_out = []
@@ -98,7 +98,7 @@ def _clusters(members: list[Member]) -> tuple[ByKind, list[Member]]:
     return by_kind, left_out
 
 
-def _with_a_peers_account(member: Member, alike: list[Member]) -> Member:
+def _with_a_peers_account(member: ContainerServer, alike: list[ContainerServer]) -> ContainerServer:
     """Ask again if a container shows no password: a follower often gets its accounts with its leader's data."""
     peers = {each.told.cluster: each.found for each in reversed(alike) if each.told.account and each.told.cluster}
     if member.told.cluster or "password" not in member.told.lacks or not peers:
@@ -110,7 +110,7 @@ def _with_a_peers_account(member: Member, alike: list[Member]) -> Member:
     return member._replace(told=replace(member.told, outsider="it accepts the password of no other server"))
 
 
-def _entry(kind: str, by_kind: ByKind, others: list[Found], keys: dict[str, str]) -> Iterator[str]:
+def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dict[str, str]) -> Iterator[str]:
     """Yield the lines of an entry. Of a variable that may be secret, only the name is taken."""
     members, server = by_kind[kind], components.KNOWN[kind]
     first, known, entry = members[0], server.signs(), components.entry_of(kind)
@@ -133,7 +133,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[Found], keys: dict[str, str]
     }
     account, comment = _account(first, has)
     plain = {value: variables[name] for value, name in has.items() if value in entry.settings}
-    settings = known.settings(Seen(product, first.port, plain, account, next(iter(hosts), ""))) | {
+    settings = known.settings(ContainerFacts(product, first.port, plain, account, next(iter(hosts), ""))) | {
         **first.told.settings
     }
     yield from (_line(key, _text(guess.value), guess.comment) for key, guess in settings.items())
@@ -151,7 +151,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[Found], keys: dict[str, str]
     yield from (_comment(f"{each.found.name}: {each.told.note}") for each in members if each.told.note)
 
 
-def _account(first: Member, has: dict[str, str]) -> tuple[dict[str, str], str]:
+def _account(first: ContainerServer, has: dict[str, str]) -> tuple[dict[str, str], str]:
     """Return the source of each secret, and what the user must supply. `has` are the variables that may hold one."""
     answer, entry = first.told, components.entry_of(first.told.kind)
     secret = [name for name in (*entry.account, *entry.optional_account) if name not in entry.settings]
@@ -172,7 +172,7 @@ def _holds_value(name: str, variable: str) -> bool:
     return "." not in name or variable.endswith("_FILE")
 
 
-def _back_within(deciding: list[Member], default: Guess) -> Iterator[str]:
+def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[str]:
     """Allow twice the time that the servers wait before a failover; `default` is what their product usually waits."""
     slowest = max((each.told for each in deciding), key=lambda each: each.waits_s)
     waits_s = slowest.waits_s or int(default.value)
@@ -186,7 +186,7 @@ def _back_within(deciding: list[Member], default: Guess) -> Iterator[str]:
         yield _comment(f"The default bound of {usual} s leaves room: {why}.")
 
 
-def _service(members: list[Member], others: list[Found]) -> tuple[list[str], str]:
+def _service(members: list[ContainerServer], others: list[RunningContainer]) -> tuple[list[str], str]:
     """Return a proxy's port that leads to the leader, or else the address of every server; and a comment."""
     first, known = members[0], components.KNOWN[members[0].told.kind].signs()
     usual = (first.port, *known.pooler_ports)

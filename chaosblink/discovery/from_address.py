@@ -10,7 +10,7 @@ import yaml
 
 from chaosblink import components
 from chaosblink.components.entry import Entry, Url
-from chaosblink.discovery.members import Cluster, Member, Product, is_a_member, product_of
+from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of, is_a_member
 from chaosblink.instances import PlatformError, authority, entrances
 from chaosblink.platforms.file import platform_file, urls
 from chaosblink.report.readiness import printable
@@ -49,7 +49,7 @@ def clusters(address: str) -> list[Cluster]:
     raise PlatformError(f"{printable(reasons)}; {step}")
 
 
-def _behind_each_host(product: Product, url: Url) -> list[Cluster]:
+def _behind_each_host(product: ProductDiscovery, url: Url) -> list[Cluster]:
     """Begin the search once at each host, because they may disagree, as after a split.
 
     The later hosts wait for the first answer, because each refusal of a stale password may help to lock the account.
@@ -83,7 +83,7 @@ def parts_of(cluster: Cluster) -> platform_file.Parts:
     """Return a cluster's entries, checked like a file's, because servers may announce anything."""
     if cluster.error:
         raise PlatformError(cluster.error)
-    return platform_file._checked(cluster.content, {}, "the members that were found", only_read=True)
+    return platform_file.checked_parts(cluster.content, {}, "the members that were found", only_read=True)
 
 
 def described(address: str) -> str:
@@ -103,12 +103,12 @@ def described(address: str) -> str:
     return _FOR_FAULTS + "".join(f"# {note}\n" for note in notes) + entries.rstrip()
 
 
-def _readings(address: str) -> list[tuple[Product, Url]]:
+def _readings(address: str) -> list[tuple[ProductDiscovery, Url]]:
     """Return the address as each product that knows its scheme reads it."""
-    products = [product for kind in plugins.installed("stores") if (product := product_of(kind))]
+    products = [product for kind in plugins.installed("stores") if (product := discovery_of(kind))]
 
     def read(schemes: dict[str, int]) -> Url:
-        return urls._read(type("Address", (Entry,), {"schemes": schemes}), address, ".")
+        return urls.read_url(type("Address", (Entry,), {"schemes": schemes}), address, ".")
 
     try:
         url = read({scheme: port for each in products for scheme, port in each.SCHEMES.items()})

@@ -1,6 +1,6 @@
 """Finds a cluster from one of its addresses, and the members that a platform file lacks.
 
-A product takes part with a module `discovery` in its folder, which fits `Product`.
+A product takes part with a module `discovery` in its folder, which fits `ProductDiscovery`.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Cluster:
     """The host and port that were asked, if they are one member's own."""
 
 
-class Product(Protocol):
+class ProductDiscovery(Protocol):
     """What a product's module `discovery` has."""
 
     SCHEMES: Mapping[str, int]
@@ -77,7 +77,7 @@ class Product(Protocol):
         """Return what all members of a server's cluster have in common, and no other server; empty if nothing is."""
 
 
-def product_of(kind: str) -> Product | None:
+def discovery_of(kind: str) -> ProductDiscovery | None:
     """Return the discovery of a component's store; None if it has none."""
     module = f"chaosblink.products.{components.store_for(kind)}.discovery"
     try:
@@ -87,13 +87,13 @@ def product_of(kind: str) -> Product | None:
     return found
 
 
-def differences(servers: Server, answering: list[Instance]) -> tuple[list[Member], list[Instance]]:
+def compare_members(servers: Server, answering: list[Instance]) -> tuple[list[Member], list[Instance]]:
     """Return the members that match no listed server, and the listed servers that match no member.
 
     Behind NAT, one server may be in both lists. Both are empty if the servers do not tell.
     """
     with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
-        if (product := product_of(servers.name)) and (known := product.members(servers, answering)):
+        if (product := discovery_of(servers.name)) and (known := product.members(servers, answering)):
             listed, unlisted = list(servers.instances()), []
             for member in sorted(known, key=lambda each: each.name not in {one.name for one in listed}):
                 if fitting := [one for one in listed if member.is_listed_as(one)]:
@@ -107,7 +107,7 @@ def differences(servers: Server, answering: list[Instance]) -> tuple[list[Member
 def cluster_id(servers: Server, instance: Instance) -> str:
     """Return the id of a server's cluster; empty if it does not tell."""
     with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
-        if servers.leading and len(servers.instances()) > 1 and (product := product_of(servers.name)):
+        if servers.leading and len(servers.instances()) > 1 and (product := discovery_of(servers.name)):
             return product.cluster_id(servers, instance)
     return ""
 

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from chaosblink import components
 from chaosblink.components.entry import CA
-from chaosblink.components.signs import Seen, Variables, every
+from chaosblink.components.signs import ContainerFacts, Variables, every
 from chaosblink.discovery.pod_services import labels
 from chaosblink.platforms.kubernetes.api import Json
 
 if TYPE_CHECKING:
-    from chaosblink.discovery.pods import Found
+    from chaosblink.discovery.pods import PodGroup
 
 Entry = dict[str, Any]
 Notes = dict[str, str]
@@ -26,7 +26,7 @@ class Key(NamedTuple):
     key: str
 
 
-def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
+def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
     """Return the keys of an entry that say how to log in to the server in a container, and comments on them."""
     variables = found.signs.variables_of(found.product, found.kind)
     declared = components.entry_of(found.kind)
@@ -45,7 +45,7 @@ def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
         entry["keys"], notes["keys"] = keys, "an agent injects these files into the pods" if files else ""
     name, _, port = service.partition(":")
     inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
-    seen = Seen(
+    seen = ContainerFacts(
         found.product, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
     )
     for key, guess in found.signs.settings(seen).items():
@@ -55,7 +55,7 @@ def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
     return entry, notes
 
 
-def _account(found: Found, box: Json, held: dict[str, Key]) -> tuple[str, str]:
+def _account(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str]:
     """Return the Secret with the account, and a comment; add the keys that it provides to `held`."""
     declared, signs, existing = components.entry_of(found.kind), found.signs, found.around.secrets
     needed = declared.account
@@ -93,7 +93,7 @@ def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Var
     return {name: Key(secret, fitting[0]) for name, fitting in found.items() if fitting}
 
 
-def _first(found: Found, box: Json, names: tuple[str, ...]) -> Key | str | None:
+def _first(found: PodGroup, box: Json, names: tuple[str, ...]) -> Key | str | None:
     """Return the source of the first of these variables that a container has: a Secret's key, or plain text."""
     variables = {each["name"]: each for each in box.get("env") or []}
     for name in names:
@@ -114,7 +114,7 @@ def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
     It goes before a Secret, as in the start scripts of Bitnami's images.
     """
     annotations = pod["metadata"].get("annotations") or {}
-    files = [file for each in every().values() for file in each._injected_files(annotations)]
+    files = [file for each in every().values() for file in each.injected_files(annotations)]
     values = {each["name"]: each.get("value") for each in box.get("env") or []}
     named = [file for file in files if str(file) in map(values.get, names)]
     is_first = box is pod["spec"]["containers"][0]  # a sidecar, such as a Sentinel, may have another password

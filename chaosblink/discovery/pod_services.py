@@ -13,7 +13,7 @@ from chaosblink.platforms.file.label_selectors import selects as matches
 from chaosblink.platforms.kubernetes.api import Json
 
 if TYPE_CHECKING:
-    from chaosblink.discovery.pods import Found
+    from chaosblink.discovery.pods import PodGroup
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ def in_front(box: Json) -> bool:
     return bool(IN_FRONT.search(f"{box['name']} {image_name(box.get('image', ''))}"))
 
 
-def way_in(found: Found) -> tuple[str, str]:
+def way_in(found: PodGroup) -> tuple[str, str]:
     """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
     if not (ways := _best_first(found)):
         return "", ""
@@ -70,7 +70,7 @@ def way_in(found: Found) -> tuple[str, str]:
     return f"{name}:{port}", note
 
 
-def pooler_of(found: Found) -> tuple[Json, list[Json]] | None:
+def pooler_of(found: PodGroup) -> tuple[Json, list[Json]] | None:
     """Return the best Service and its pods, if it leads to a pooler."""
     ways = _best_first(found)
     if not ways or ways[0][0] not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
@@ -79,7 +79,7 @@ def pooler_of(found: Found) -> tuple[Json, list[Json]] | None:
     return service, _reached(service, found)
 
 
-def has_direct_way(found: Found) -> bool:
+def has_direct_way(found: PodGroup) -> bool:
     """Return whether a Service leads to the leader without a pooler."""
     return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
 
@@ -96,7 +96,7 @@ def pooling(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int
     return boxes[0], target if isinstance(target, int) else wanted
 
 
-def login_page(found: Found) -> tuple[str, str]:
+def login_page(found: PodGroup) -> tuple[str, str]:
     """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
     marks, first = found.product.login_page, found.product.installation[:1]
     own = {key: labels(found.pods[0]).get(key) for key in first}.items()
@@ -109,11 +109,11 @@ def login_page(found: Found) -> tuple[str, str]:
     return "", ""
 
 
-def _best_first(found: Found) -> list[tuple[Leads, str, int]]:
+def _best_first(found: PodGroup) -> list[tuple[Leads, str, int]]:
     return sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
 
 
-def _ways(found: Found) -> Iterator[tuple[Leads, str, int]]:
+def _ways(found: PodGroup) -> Iterator[tuple[Leads, str, int]]:
     for service in found.services:
         name, spec = service["metadata"]["name"], service["spec"]
         if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
@@ -139,7 +139,7 @@ def _pools(box: Json) -> bool:
     return in_front(box) and "exporter" not in box["name"]
 
 
-def _reached(service: Json, found: Found) -> list[Json]:
+def _reached(service: Json, found: PodGroup) -> list[Json]:
     """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
     pods = found.around.pods or found.pods
     if service["spec"].get("selector"):
@@ -150,7 +150,7 @@ def _reached(service: Json, found: Found) -> list[Json]:
     return [pod for pod in pods if pod["status"].get("podIP") in addresses]
 
 
-def _among_servers(service: Json, reached: list[Json], found: Found) -> Leads:
+def _among_servers(service: Json, reached: list[Json], found: PodGroup) -> Leads:
     selector = service["spec"].get("selector") or {}
     by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
     if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):
@@ -158,7 +158,7 @@ def _among_servers(service: Json, reached: list[Json], found: Found) -> Leads:
     return Leads.TO_ONE if len(reached) == 1 < len(found.pods) else Leads.TO_ALL
 
 
-def _pooler(pod: Json, found: Found) -> Leads | None:
+def _pooler(pod: Json, found: PodGroup) -> Leads | None:
     """Return how sure it is that a pooler writes to these servers; None if it does not."""
     if set(labels(pod).values()) & set(FOLLOWERS):
         return None
@@ -168,7 +168,7 @@ def _pooler(pod: Json, found: Found) -> Leads | None:
     return None if belongs_elsewhere else Leads.TO_A_POOLER
 
 
-def _related(one: Json, found: Found) -> bool:
+def _related(one: Json, found: PodGroup) -> bool:
     """Return whether a Service or pooler has the labels of these servers' installation."""
     theirs = labels(one) | (one["spec"].get("selector") or {})
     servers = labels(found.pods[0])

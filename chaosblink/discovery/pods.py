@@ -11,7 +11,7 @@ import yaml
 
 from chaosblink import components
 from chaosblink.components import signs
-from chaosblink.components.signs import UNKNOWN, Product, Signs
+from chaosblink.components.signs import UNKNOWN_INSTALLER, Installer, Signs
 from chaosblink.discovery import pod_accounts as accounts
 from chaosblink.discovery import server_proposals
 from chaosblink.discovery.labels import CHANGING, ROLES
@@ -28,13 +28,13 @@ from chaosblink.discovery.pod_services import (
 )
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.label_selectors import selects as selector_selects
-from chaosblink.platforms.file.place_keys import _files_in_pod
+from chaosblink.platforms.file.place_keys import files_in_pod
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class PodGroup:
     """Servers of one kind that belong together, with the Services of their namespace."""
 
     kind: str
@@ -43,7 +43,7 @@ class Found:
     """Kind and name of what manages their pods."""
     pods: list[Json]
     services: list[Json]
-    product: Product = UNKNOWN
+    product: Installer = UNKNOWN_INSTALLER
     container: str = ""
     around: Surroundings = field(default_factory=Surroundings)
 
@@ -64,7 +64,7 @@ class Found:
         entry: dict[str, Any] = {"namespace": self.namespace}
         notes, boxes = {}, self.pods[0]["spec"]["containers"]
         box = next((each for each in boxes if each["name"] == self.container), boxes[0])
-        entry["selector"], notes["selector"] = self._selector()
+        entry["selector"], notes["selector"] = self.selector()
         if self.port != components.KNOWN[self.kind].port:
             entry["port"] = self.port
         if len(boxes) > 1 and [each for each in boxes if self.port in _declared(each)] != [box]:
@@ -83,7 +83,7 @@ class Found:
             theirs["back_within"] = f"a guess: by default, it waits for up to {waits} s before it fails over"
         return entry | own, notes | theirs
 
-    def _selector(self) -> tuple[str, str]:
+    def selector(self) -> tuple[str, str]:
         """Return a selector for exactly these pods, whatever their roles, and a comment."""
         common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
         stable = {key: value for key, value in sorted(common.items()) if _stays(key, value)}
@@ -117,7 +117,7 @@ def described(api: Api) -> str:
         ports = ", ".join(map(str, _kinds_by_port(signs.every())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
-    judged = list(_judged(found))
+    judged = list(with_reasons_to_omit(found))
     for each, why in judged:
         blank, title, *entry = _paragraph(each, why)
         lines += [blank, title, *_pending(api, each), *entry]
@@ -125,9 +125,9 @@ def described(api: Api) -> str:
     return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
 
 
-def _judged(found: list[Found]) -> Iterator[tuple[Found, str]]:
+def with_reasons_to_omit(found: list[PodGroup]) -> Iterator[tuple[PodGroup, str]]:
     """Yield all servers and their poolers, each with the reason to leave them out of the file, or with none."""
-    taken: dict[str, Found] = {}
+    taken: dict[str, PodGroup] = {}
     for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
         yield each, (why := _left_out(each, each.entry(), taken, found))
         if not why:
@@ -137,7 +137,7 @@ def _judged(found: list[Found]) -> Iterator[tuple[Found, str]]:
                 yield pooler, optional or _left_out(pooler, pooler.entry(), taken, found)
 
 
-def _pending(api: Api, one: Found) -> Iterator[str]:
+def _pending(api: Api, one: PodGroup) -> Iterator[str]:
     """Yield a comment for each pod that has not started. Only its events tell of a volume that cannot be mounted."""
     for pod in (each for each in one.pods if each["status"]["phase"] == "Pending"):
         name, _, why = why_not_ready(pod).partition(": ")
@@ -148,7 +148,7 @@ def _pending(api: Api, one: Found) -> Iterator[str]:
         yield f"# {name} is Pending: {why}"
 
 
-def _beside(taken: dict[str, Found], found: list[Found]) -> Iterator[tuple[str, dict[str, Any]]]:
+def _beside(taken: dict[str, PodGroup], found: list[PodGroup]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield a name and an entry for each other workload in the namespaces of the described servers."""
     poolers = [pooler for each in taken.values() if each.signs.pooler and (pooler := _pooler(each))]
     known = [pod for each in (*found, *poolers) for pod in each.pods]
@@ -157,14 +157,14 @@ def _beside(taken: dict[str, Found], found: list[Found]) -> Iterator[tuple[str, 
         for pod in (pod for pod in near.around.pods if pod not in known):
             by_owner[_owner(pod)].append(pod)
         for owner, pods in by_owner.items():
-            selector, doubt = Found("", 0, owner, pods, near.services, around=near.around)._selector()
+            selector, doubt = PodGroup("", 0, owner, pods, near.services, around=near.around).selector()
             if selector and not doubt and not owner.startswith(("Job ", "Node ")):
                 boxes = pods[0]["spec"]["containers"]
                 container = {"container": boxes[0]["name"]} if len(boxes) > 1 else {}
                 yield owner.partition(" ")[2], {"namespace": namespace, "selector": selector, **container}
 
 
-def _paragraph(one: Found, left_out: str) -> list[str]:
+def _paragraph(one: PodGroup, left_out: str) -> list[str]:
     """Return the lines of an entry, as comments if there is a reason to leave it out."""
     entry, notes = one.proposal()
     product = f" ({one.product.name})" if one.product.name else ""
@@ -174,14 +174,14 @@ def _paragraph(one: Found, left_out: str) -> list[str]:
     return ["", f"# {one.owner}{product}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
 
 
-def _pooler(servers: Found) -> Found | None:
+def _pooler(servers: PodGroup) -> PodGroup | None:
     """Return the pooler through which the entry of these servers reaches them."""
     if not (behind := pooler_of(servers)):
         return None
     service, pods = behind
     box, port = pooling(service, pods[0], servers.signs.pooler_ports)
     owner = ", ".join(sorted(set(map(_owner, pods))))
-    return Found(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
+    return PodGroup(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
 
 
 def _lines(key: str, value: Any, note: str) -> list[str]:
@@ -190,7 +190,7 @@ def _lines(key: str, value: Any, note: str) -> list[str]:
     return [f"{first}  # {' '.join(note.split())}" if note else first, *others]
 
 
-def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found: list[Found]) -> str:
+def _left_out(one: PodGroup, entry: dict[str, Any], taken: dict[str, PodGroup], found: list[PodGroup]) -> str:
     if one.kind in taken:
         return f"a file has only one {one.kind}"
     for watched in (each for each in taken.values() if components.KNOWN[each.kind].elected_by == one.kind):
@@ -200,13 +200,13 @@ def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found:
         return "their pods share no label"
     if components.entry_of(one.kind).has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
-    has = [*entry, *(["secret"] if _files_in_pod(entry) else [])]
+    has = [*entry, *(["secret"] if files_in_pod(entry) else [])]
     if missing := [key for key in components.entry_of(one.kind).required() if key not in has]:
         return f"you must add {' and '.join(missing)}"
     return ""
 
 
-def _electors(one: Found, found: list[Found]) -> list[Found]:
+def _electors(one: PodGroup, found: list[PodGroup]) -> list[PodGroup]:
     """Return the servers that decide its failovers: in the same pods, or else in pods of their own in the namespace."""
     kind = components.KNOWN[one.kind].elected_by
     near = [each for each in found if each.kind == kind and each.namespace == one.namespace]
@@ -214,17 +214,17 @@ def _electors(one: Found, found: list[Found]) -> list[Found]:
     return [each for each in near if each.pods == one.pods] or [each for each in near if each.pods not in shared]
 
 
-def _can_fail_over(one: Found, found: list[Found]) -> int:
+def _can_fail_over(one: PodGroup, found: list[PodGroup]) -> int:
     """Return how many of the conditions for a failover these servers meet."""
     return [len(one.pods) > 1, _electors(one, found) != []].count(True)
 
 
-def servers(api: Api) -> list[Found]:
+def servers(api: Api) -> list[PodGroup]:
     """Return the servers of all namespaces, sorted by kind, namespace and owner."""
-    return _below(api, CORE)
+    return servers_below(api, CORE)
 
 
-def _below(api: Api, root: str) -> list[Found]:
+def servers_below(api: Api, root: str) -> list[PodGroup]:
     """Return the servers below a path of the API, which may be that of one namespace."""
     services: dict[str, list[Json]] = defaultdict(list)
     for service in api.ask("list services", f"{root}/services")["items"]:
@@ -237,13 +237,13 @@ def _below(api: Api, root: str) -> list[Found]:
     return sorted(found, key=lambda each: (each.kind, each.namespace, each.owner))
 
 
-def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[Found]:
-    groups: dict[tuple[str, int, str, str], list[tuple[Json, Product, str]]] = defaultdict(list)
+def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[PodGroup]:
+    groups: dict[tuple[str, int, str, str], list[tuple[Json, Installer, str]]] = defaultdict(list)
     known = signs.every()
     products = [product for each in known.values() for product in each.products if product.marks]
     # A Node owns the control plane's pods.
     for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
-        product = next((each for each in products if selector_selects(each.marks, labels(pod))), UNKNOWN)
+        product = next((each for each in products if selector_selects(each.marks, labels(pod))), UNKNOWN_INSTALLER)
         installation = ",".join(labels(pod).get(key, "") for key in product.installation) or _owner(pod)
         selecting = [each for each in services if selects(each, pod)]
         for kind, port, container in _listeners(pod, product, selecting, known):
@@ -256,7 +256,7 @@ def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Jso
     around = Surroundings(pods, slices or [], keys)
     for (kind, port, _, _), members in groups.items():
         own, (_, product, container) = [member[0] for member in members], members[0]
-        yield Found(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
+        yield PodGroup(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
 
 
 def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
@@ -270,7 +270,7 @@ def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
 
 
 def _listeners(
-    pod: Json, product: Product, services: list[Json], known: dict[str, Signs]
+    pod: Json, product: Installer, services: list[Json], known: dict[str, Signs]
 ) -> list[tuple[str, int, str]]:
     """Return the kind, port and container of each server in a pod; `services` select the pod."""
     boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]

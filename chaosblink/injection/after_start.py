@@ -26,7 +26,7 @@ from chaosblink.history import Event, write_lines
 from chaosblink.injection.journal import ROUND, TO_USER, Entry, mark
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms import Target
-from chaosblink.platforms.file.place_keys import _AFTER_START_INPUT, AFTER_START
+from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, last_words
@@ -109,8 +109,8 @@ def _help_pod(target: Any, instance: Instance) -> str:
         return ""
     part, service = target.parts[instance.component], target.services().get(instance.component)
     words, typed = _words(part.written[AFTER_START], instance.name, instance), b""
-    if service and _AFTER_START_INPUT in service.files:
-        typed = f"{service.value(_AFTER_START_INPUT)}\n".encode()
+    if service and AFTER_START_INPUT in service.files:
+        typed = f"{service.value(AFTER_START_INPUT)}\n".encode()
         words = ["sh", "-c", f'head -c {len(typed)} | "$@"', "sh", *words]  # the API cannot close a command's input
     why = ""
 

@@ -14,7 +14,7 @@ from chaosblink.clients.stores.store import LockedOut, Store
 from chaosblink.components.advice import WRONG_ACCOUNT
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Server
-from chaosblink.discovery.members import differences, product_of
+from chaosblink.discovery.members import compare_members, discovery_of
 from chaosblink.history import MAINTENANCE, FinalRead, Operation, store_of
 from chaosblink.instances import ENDPOINT, Instance, PlatformError
 from chaosblink.platforms import Target, in_cluster
@@ -90,7 +90,7 @@ def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answe
     """Name the new members, if the cluster has one for each server that is out of service, and has dropped those."""
     if in_cluster(target) or not (away := [one for one, answer in answers.items() if answer.trouble]):
         return None
-    new, dropped = differences(servers, [one for one in servers.instances() if one not in away])
+    new, dropped = compare_members(servers, [one for one in servers.instances() if one not in away])
     if dropped != away or len(new) - target.parts[servers.name].written.get(UNLISTED, 0) < len(away):
         return None
     with suppress(PlatformError):  # its machine is gone
@@ -104,10 +104,10 @@ def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answe
 def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
     """Yield a line for each component in sight that has more members than the platform file counts."""
     for kind, part in target.parts.items() if isinstance(target, FileTarget) else ():
-        if product_of(kind) and part.place != ENDPOINT and components.store_for(kind) not in unseen:
+        if discovery_of(kind) and part.place != ENDPOINT and components.store_for(kind) not in unseen:
             servers = components.of(target, kind)
             working = [one for one, said in servers.answers().items() if not said.trouble]
-            new, unmatched = differences(servers, working)
+            new, unmatched = compare_members(servers, working)
             if len(new) - sum(one in working for one in unmatched) > part.written.get(UNLISTED, 0):
                 yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 

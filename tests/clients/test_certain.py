@@ -81,12 +81,12 @@ def test_redis(error: BaseException, sent: bool, expected: tuple[str, str]) -> N
 @pytest.mark.parametrize(
     ("error", "sent", "expected"),
     [
-        (vault.Answered(403), True, ("fail", "http-403")),
-        (vault.Answered(429), True, ("fail", "http-429")),
-        (vault.Answered(500), True, ("unknown", "http-500")),
-        (vault.Answered(502), True, ("unknown", "http-502")),
-        (vault.Answered(503), True, ("unknown", "http-503")),
-        (vault.Answered(307), True, ("unknown", "http-307")),
+        (vault.ErrorStatus(403), True, ("fail", "http-403")),
+        (vault.ErrorStatus(429), True, ("fail", "http-429")),
+        (vault.ErrorStatus(500), True, ("unknown", "http-500")),
+        (vault.ErrorStatus(502), True, ("unknown", "http-502")),
+        (vault.ErrorStatus(503), True, ("unknown", "http-503")),
+        (vault.ErrorStatus(307), True, ("unknown", "http-307")),
         (aiohttp.ServerDisconnectedError(), True, ("unknown", "connection-lost")),
         (ConnectionResetError(), False, ("fail", "connection-lost")),
         (TimeoutError(), True, ("unknown", "deadline")),

@@ -26,4 +26,4 @@ def test_a_container_is_known_by_its_command_image_or_port(image, command, ports
 def test_patroni_is_known_by_its_variables_and_needs_longer():
     known = KNOWN["postgresql"].signs()
     assert known.product_of("own", "start", ["PATRONI_SCOPE"]).waits_s == 30
-    assert known.product_of("postgres", "postgres", ["POSTGRES_DB"]) is signs.UNKNOWN
+    assert known.product_of("postgres", "postgres", ["POSTGRES_DB"]) is signs.UNKNOWN_INSTALLER

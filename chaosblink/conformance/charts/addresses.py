@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from difflib import SequenceMatcher
 from pathlib import PurePosixPath
 
-from chaosblink.conformance.charts.objects import Object, each, flattened, number, plain, texts
+from chaosblink.conformance.charts.objects import Object, as_text, flattened, int_at, mappings_at, texts_at
 from chaosblink.conformance.charts.release import Container, Release, Workload, known_signs
 from chaosblink.system.text_files import FileError
 from chaosblink.system.yaml_files import kubernetes_documents
@@ -49,8 +49,8 @@ class Address:
         """Return the servers that answer there."""
         service = self.found_in(release)
         boxes = [box for pods in (release.behind(service) if service else ()) for box in pods.containers if box.kind]
-        ports = each(service.spec, "ports") if service else []
-        targets = [plain(one.get("targetPort", self.port)) for one in ports if number(one, "port") == self.port]
+        ports = mappings_at(service.spec, "ports") if service else []
+        targets = [as_text(one.get("targetPort", self.port)) for one in ports if int_at(one, "port") == self.port]
         if targets:
             return [box for box in boxes if {str(box.port), box.ports.get(box.port)} & set(targets)]
         return [box for box in boxes if box.port == self.port or (not self.port and self.kind in ("", box.kind))]
@@ -58,7 +58,7 @@ class Address:
 
 def spreads_over(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
-    selector = texts(service.spec, "selector").items()
+    selector = texts_at(service.spec, "selector").items()
     whole = [pods for pods in release.behind(service) if selector <= pods.labels.items()]
     return sum(pods.replicas for pods in whole if any(box.kind == kind for box in pods.containers))
 
@@ -156,7 +156,7 @@ def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
         for _, data in kubernetes_documents(content, name):
             for path, value in flattened(data):
                 parts = value if isinstance(value, list) else [value]
-                yield f"{name}\0{'.'.join(path)}", ",".join(plain(one) for one in parts if isinstance(one, str | int))
+                yield f"{name}\0{'.'.join(path)}", ",".join(as_text(one) for one in parts if isinstance(one, str | int))
 
 
 def _in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:

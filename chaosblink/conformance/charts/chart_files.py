@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from chaosblink.conformance.charts.objects import at, each, merged, text
+from chaosblink.conformance.charts.objects import mapping_at, mappings_at, merged, text_at
 from chaosblink.system.yaml_files import kubernetes_documents
 
 _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
@@ -35,7 +35,7 @@ class ChartFiles:
         return self.files.get(name, b"").decode("utf-8-sig", "replace")
 
     def data(self, name: str) -> dict[str, Any]:
-        return next((at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
+        return next((mapping_at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
 
     @property
     def templates(self) -> str:
@@ -49,7 +49,7 @@ class ChartFiles:
 
     @property
     def dependencies(self) -> list[dict[str, Any]]:
-        return each(self.data("Chart.yaml"), "dependencies")
+        return mappings_at(self.data("Chart.yaml"), "dependencies")
 
     def children(self) -> dict[str, ChartFiles]:
         """Return its sub-charts by the key of their values."""
@@ -57,8 +57,8 @@ class ChartFiles:
         for name, content in self.files.items():
             if found := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
                 folders.setdefault(found[1], {}).update({found[2]: content} if found[2] else _unpacked(content))
-        charts = {text(one.data("Chart.yaml"), "name"): one for one in map(ChartFiles, folders.values())}
-        aliases = {text(one, "alias"): text(one, "name") for one in self.dependencies if text(one, "alias")}
+        charts = {text_at(one.data("Chart.yaml"), "name"): one for one in map(ChartFiles, folders.values())}
+        aliases = {text_at(one, "alias"): text_at(one, "name") for one in self.dependencies if text_at(one, "alias")}
         return charts | {alias: charts[name] for alias, name in aliases.items() if name in charts}
 
     def inherited(self) -> dict[str, Any]:
@@ -67,7 +67,7 @@ class ChartFiles:
 
     def switches(self) -> set[tuple[str, ...]]:
         """Return the paths of the values that Helm itself reads to turn sub-charts on and off."""
-        conditions = [path for one in self.dependencies for path in text(one, "condition").split(",")]
+        conditions = [path for one in self.dependencies for path in text_at(one, "condition").split(",")]
         below = {(key, *path) for key, one in self.children().items() for path in one.switches()}
         return {tuple(path.strip().split(".")) for path in conditions if path} | below
 

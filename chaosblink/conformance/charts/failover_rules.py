@@ -10,9 +10,18 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.addresses import Address, spreads_over
-from chaosblink.conformance.charts.objects import Object, at, each, listed, matches, number, text, texts
+from chaosblink.conformance.charts.objects import (
+    Object,
+    int_at,
+    list_at,
+    mapping_at,
+    mappings_at,
+    matches,
+    text_at,
+    texts_at,
+)
 from chaosblink.conformance.charts.release import Container, Workload
-from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
 from chaosblink.report.chart_reading import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
@@ -34,65 +43,66 @@ _RUNS_NO_SERVERS = re.compile(
 """The API groups of operators that create no database. Any other operator may."""
 
 
-def _redundant(release: Subject) -> list[Workload]:
+def _redundant(release: ChartRelease) -> list[Workload]:
     """Return the workloads with several servers. An operator places and protects its own."""
     found = dict.fromkeys(box.workload for box in release.servers)
     return [pods for pods in found if pods.replicas > 1 and not pods.operated and pods.object.kind != "DaemonSet"]
 
 
-@rule(
+@chart_rule(
     "chart-stores",
     FAIL_OVER,
     "BlinkChaos can read every database of the release",
     effect="its failover is not judged",
     fix="test it on a cluster, and turn this rule off",
 )
-def stores(release: Subject) -> Found:
+def stores(release: ChartRelease) -> ChartFindings:
     for one in (one for one in release.foreign if not _RUNS_NO_SERVERS.fullmatch(one.group)):
-        yield Unknown(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
+        yield Undecided(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
     stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
-    images = "|".join([_OTHER_STORES, *(each for product in release.products for each in product.images)])
+    images = "|".join([_OTHER_STORES, *(image for product in release.products for image in product.images)])
     for pods in (one for one in unknown if one.object.kind in ("StatefulSet", "Deployment")):
         if any(_is_a_store(box, images) for box in pods.containers):
-            yield Unknown(f"{pods} runs a database that BlinkChaos does not know")
+            yield Undecided(f"{pods} runs a database that BlinkChaos does not know")
     if names := [one.object.name for one in stateful]:
         yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
 
 
 def _is_a_store(box: Container, images: str) -> bool:
     """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
-    path = re.sub(r"@.*|:[^/]*$", "", text(box.spec, "image")).split("/")
+    path = re.sub(r"@.*|:[^/]*$", "", text_at(box.spec, "image")).split("/")
     is_its_image = any(re.fullmatch(images, "/".join(path[-parts:])) for parts in (1, 2))
     return is_its_image and (box.workload.object.kind == "StatefulSet" or bool(box.ports) or not box.words)
 
 
-@rule(
+@chart_rule(
     "chart-placement",
     FAIL_OVER,
     "The servers of a store ask for different nodes",
     effect="one lost node can take all of them",
     fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
 )
-def placement(release: Subject) -> Found:
+def placement(release: ChartRelease) -> ChartFindings:
     for pods in _redundant(release):
         if not any(_has_peers(box.kind) for box in pods.containers if box.kind):
             continue
         yield HOLDS
-        if text(pods.spec, "nodeName") or _NODE in at(pods.spec, "nodeSelector"):
-            yield Wrong(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
+        if text_at(pods.spec, "nodeName") or _NODE in mapping_at(pods.spec, "nodeSelector"):
+            yield Violation(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
         elif not is_spread(pods):
             why = f"nothing keeps the {pods.replicas} pods of {pods} apart"
-            yield Wrong(why, values=release.repair(pods, "chart-placement"), about=pods)
+            yield Violation(why, values=release.repair(pods, "chart-placement"), about=pods)
 
 
 def is_spread(pods: Workload) -> bool:
     """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
-    apart = at(pods.spec, "affinity", "podAntiAffinity")
-    terms = [at(one, "podAffinityTerm") or one for key in apart for one in each(apart, key)]
+    apart = mapping_at(pods.spec, "affinity", "podAntiAffinity")
+    terms = [mapping_at(one, "podAffinityTerm") or one for key in apart for one in mappings_at(apart, key)]
     return pods.object.kind == "DaemonSet" or any(
-        pods.may_match(at(one, "labelSelector")) and pods.namespace in (listed(one, "namespaces") or [pods.namespace])
-        for one in (*terms, *each(pods.spec, "topologySpreadConstraints"))
+        pods.may_match(mapping_at(one, "labelSelector"))
+        and pods.namespace in (list_at(one, "namespaces") or [pods.namespace])
+        for one in (*terms, *mappings_at(pods.spec, "topologySpreadConstraints"))
         if one.get("labelSelector") is not None  # without one, it selects no pod
     )
 
@@ -103,48 +113,48 @@ def _has_peers(kind: str) -> bool:
     return bool(components.KNOWN[kind].leading) or kind in electors
 
 
-@rule(
+@chart_rule(
     "chart-budgets",
     FAIL_OVER,
     "A disruption budget keeps enough servers running",
     effect="draining the nodes can stop the service",
     fix="add a PodDisruptionBudget with `maxUnavailable: 1`",
 )
-def budgets(release: Subject) -> Found:
+def budgets(release: ChartRelease) -> ChartFindings:
     voting = {kind for product in release.products for kind in product.need_a_majority}
     for pods in _redundant(release):
         yield HOLDS
         values = release.repair(pods, "chart-budgets")
         found = pods.selected_by("PodDisruptionBudget", "selector")
         if not found:
-            yield Wrong(f"{pods} has no disruption budget", values=values, about=pods)
+            yield Violation(f"{pods} has no disruption budget", values=values, about=pods)
             continue
-        selector = at(found[0].spec, "selector")
+        selector = mapping_at(found[0].spec, "selector")
         near = [one for one in release.workloads if one.namespace == pods.namespace and not one.is_job]
         covered = sum(one.replicas for one in near if one.may_match(selector))
         votes = any(box.kind in voting for box in pods.containers) and pods.replicas > 2
         spare = (pods.replicas - 1) // 2 if votes else covered - 1
         if (evicted := _may_evict(found[0], covered)) > spare:
             why = f"the {found[0]} lets {evicted} of the {pods.replicas} pods of {pods} go at once"
-            yield Wrong(why, "allow only one unavailable pod", values, pods)
+            yield Violation(why, "allow only one unavailable pod", values, pods)
 
 
 def _may_evict(budget: Object, pods: int) -> int:
     def count(key: str) -> int:
-        share = re.fullmatch("([0-9]{1,3})%", text(budget.spec, key))
-        return math.ceil(pods * int(share[1]) / 100) if share else number(budget.spec, key)
+        share = re.fullmatch("([0-9]{1,3})%", text_at(budget.spec, key))
+        return math.ceil(pods * int(share[1]) / 100) if share else int_at(budget.spec, key)
 
-    return count("maxUnavailable") if text(budget.spec, "maxUnavailable") else pods - count("minAvailable")
+    return count("maxUnavailable") if text_at(budget.spec, "maxUnavailable") else pods - count("minAvailable")
 
 
-@rule(
+@chart_rule(
     "chart-policies",
     FAIL_OVER,
     "The network policies let the servers reach each other, and the clients reach them",
     effect="those connections time out, so the servers cannot replicate, vote or serve",
     fix="add a rule for that port and those pods",
 )
-def policies(release: Subject) -> Found:
+def policies(release: ChartRelease) -> ChartFindings:
     for source, target, port in _connections(release) if release.every("NetworkPolicy") else ():
         yield HOLDS
         for pods, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
@@ -152,10 +162,10 @@ def policies(release: Subject) -> Found:
             if applying and not any(_admits(one, side, peer, target, port) for one in applying):
                 whom = "each other" if source is target.workload else target
                 why = f"the {applying[0]} keeps the pods of {source} from reaching {whom} on port {port}"
-                yield Wrong(why, about=target.workload)
+                yield Violation(why, about=target.workload)
 
 
-def _connections(release: Subject) -> Iterator[tuple[Workload, Container, int]]:
+def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, int]]:
     peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
     for kind in dict.fromkeys(box.kind for box in release.servers):
         elector = components.KNOWN[kind].elected_by
@@ -169,7 +179,7 @@ def _connections(release: Subject) -> Iterator[tuple[Workload, Container, int]]:
             yield from ((source, box, box.port) for box in address.servers(release) if box.workload is not source)
 
 
-def electors_of(release: Subject, servers: list[Container], kind: str) -> list[Container]:
+def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:
     """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
     near = [box for box in release.of_kind(kind) if box.workload.namespace == servers[0].workload.namespace]
     inside = [box for box in near if any(box.workload is one.workload for one in servers)]
@@ -178,12 +188,14 @@ def electors_of(release: Subject, servers: list[Container], kind: str) -> list[C
 
 
 def _limits(policy: Object, side: str) -> bool:
-    return side in (listed(policy.spec, "policyTypes") or ["Ingress", "Egress" if each(policy.spec, "egress") else ""])
+    return side in (
+        list_at(policy.spec, "policyTypes") or ["Ingress", "Egress" if mappings_at(policy.spec, "egress") else ""]
+    )
 
 
 def _admits(policy: Object, side: str, peer: Workload, target: Container, port: int) -> bool:
-    for one in each(policy.spec, side.lower()):
-        ports, peers = each(one, "ports"), each(one, "from" if side == "Ingress" else "to")
+    for one in mappings_at(policy.spec, side.lower()):
+        ports, peers = mappings_at(one, "ports"), mappings_at(one, "from" if side == "Ingress" else "to")
         has_port = not ports or any(_is_port(entry, port, target.ports.get(port, "")) for entry in ports)
         if has_port and (not peers or any(_is_peer(entry, policy, peer) for entry in peers)):
             return True
@@ -191,9 +203,9 @@ def _admits(policy: Object, side: str, peer: Workload, target: Container, port: 
 
 
 def _is_port(entry: dict[str, Any], port: int, name: str) -> bool:
-    first = number(entry, "port")
-    is_within = first <= port <= number(entry, "endPort", default=first)
-    return text(entry, "protocol") in ("", "TCP") and (is_within or text(entry, "port") in ("", name))
+    first = int_at(entry, "port")
+    is_within = first <= port <= int_at(entry, "endPort", default=first)
+    return text_at(entry, "protocol") in ("", "TCP") and (is_within or text_at(entry, "port") in ("", name))
 
 
 def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
@@ -202,14 +214,14 @@ def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
         return True
     is_there = peer.namespace == policy.namespace
     if entry.get("namespaceSelector") is not None:
-        selector = at(entry, "namespaceSelector")
-        labels = texts(selector, "matchLabels") | {"kubernetes.io/metadata.name": peer.namespace}
-        terms = [term for term in each(selector, "matchExpressions") if text(term, "key") in labels]
+        selector = mapping_at(entry, "namespaceSelector")
+        labels = texts_at(selector, "matchLabels") | {"kubernetes.io/metadata.name": peer.namespace}
+        terms = [term for term in mappings_at(selector, "matchExpressions") if text_at(term, "key") in labels]
         is_there = matches(selector | {"matchExpressions": terms}, labels)
-    return is_there and peer.may_match(at(entry, "podSelector"))
+    return is_there and peer.may_match(mapping_at(entry, "podSelector"))
 
 
-def misdirected(release: Subject, kind: str, fix: str) -> Iterator[tuple[Workload, Wrong | None]]:
+def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Workload, Violation | None]]:
     """Yield each client of a kind of server, and a finding if its address does not follow the leader."""
     for pods, addresses in release.addresses.items():
         if any(box.kind == kind for box in pods.containers) or all(box.is_in_front for box in pods.containers):
@@ -217,15 +229,15 @@ def misdirected(release: Subject, kind: str, fix: str) -> Iterator[tuple[Workloa
         for address in (one for one in addresses if one.is_alone and not _ONLY_READS.search(one.key)):
             if servers := [box for box in address.servers(release) if box.kind == kind]:
                 where = _not_the_leader(release, address, servers[0])
-                yield pods, Wrong(f"{pods} connects to {address} ({address.key}), {where}", fix) if where else HOLDS
+                yield pods, Violation(f"{pods} connects to {address} ({address.key}), {where}", fix) if where else HOLDS
 
 
-def _not_the_leader(release: Subject, address: Address, server: Container) -> str:
+def _not_the_leader(release: ChartRelease, address: Address, server: Container) -> str:
     service = address.found_in(release)
     if not service or server.workload.replicas < 2:
         return ""
     if address.pod or any(
-        key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in texts(service.spec, "selector")
+        key.endswith(("/pod-name", "/pod-index", "/instanceName")) for key in texts_at(service.spec, "selector")
     ):
         return "which is always the same pod"
     count = spreads_over(release, service, server.kind)

@@ -19,7 +19,15 @@ from typing import Any
 
 from chaosblink.conformance.charts import helm_errors
 from chaosblink.conformance.charts.chart_files import ChartFiles
-from chaosblink.conformance.charts.objects import at, each, flattened, limited_text, merged, plain, text
+from chaosblink.conformance.charts.objects import (
+    as_text,
+    flattened,
+    limited_text,
+    mapping_at,
+    mappings_at,
+    merged,
+    text_at,
+)
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.environment import for_tools
@@ -201,7 +209,7 @@ class Renderer:
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
         if (done := self._run("template", echo.parent, *self._files, *self._settings())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
-        return at(kubernetes_documents(done.stdout, "the values")[0][1], "all")
+        return mapping_at(kubernetes_documents(done.stdout, "the values")[0][1], "all")
 
     def pinned(self) -> Chart:
         """Return the rendered chart as local files that can be read again while `folder` exists."""
@@ -233,7 +241,9 @@ class Renderer:
         variables = {"HELM_REPOSITORY_CONFIG": str(ours), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
         advice = "run `helm dependency build` where its repositories can be reached"
         described = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
-        for index, url in enumerate(dict.fromkeys(text(one, "repository") for one in each(described, "dependencies"))):
+        for index, url in enumerate(
+            dict.fromkeys(text_at(one, "repository") for one in mappings_at(described, "dependencies"))
+        ):
             relative = url.removeprefix("file://")
             place = Path(os.path.normpath(copy / relative))
             if url.startswith("http") and url.rstrip("/") not in ours.read_text():
@@ -256,7 +266,7 @@ class Renderer:
             return RenderError(line[:500])
         given = list(flattened(self.given))
         settings = re.findall("([^,=]+=)?([^,]*)", ",".join(self.chart.settings + self.chart.strings))
-        values = [plain(value) for _, value in given] + [value for _, value in settings]
+        values = [as_text(value) for _, value in given] + [value for _, value in settings]
         if helm_errors.TEMPLATE.search(line) or "specifications of the schema" in line:
             keys = [".".join(key) for key, _ in given] + [key for key, _ in settings]
             return RenderError(helm_errors.cause(line, " ".join([ChartFiles.read(self.path).wording, *keys]), values))

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from chaosblink.conformance.charts import objects
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
-from chaosblink.conformance.charts.objects import each, text
+from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
 from chaosblink.recording.recorded_run import CHART, IMAGES, RUN, WORDS
@@ -67,8 +67,8 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
         described = ChartFiles.read(renderer.path).data("Chart.yaml")
         archive, values = renderer.archive(), _values_of(renderer)
     servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
-    images = sorted({text(box.spec, "image") for box in servers if not box.workload.operated})
-    name, version = text(described, "name"), text(described, "version")
+    images = sorted({text_at(box.spec, "image") for box in servers if not box.workload.operated})
+    name, version = text_at(described, "name"), text_at(described, "version")
     signed = signed or {}
     files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))
     of_values = _digest(values, signed.get("files", files), like=signed.get("values", ""))
@@ -80,10 +80,10 @@ def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
     found = set()
     for pod in pods:
         for containers, statuses in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
-            ids = {text(one, "name"): text(one, "imageID") for one in each(pod, "status", statuses)}
-            for container in each(pod, "spec", containers):
-                if digest := _DIGEST.search(ids.get(text(container, "name"), "")):
-                    found.add(RanImage(text(container, "image"), digest[0]))
+            ids = {text_at(one, "name"): text_at(one, "imageID") for one in mappings_at(pod, "status", statuses)}
+            for container in mappings_at(pod, "spec", containers):
+                if digest := _DIGEST.search(ids.get(text_at(container, "name"), "")):
+                    found.add(RanImage(text_at(container, "image"), digest[0]))
     return sorted(found)
 
 
@@ -94,7 +94,7 @@ def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]
     facts[IMAGES] = {}
     for image in sorted(set(images)):
         facts[IMAGES].setdefault(image.name, []).append(image.digest)
-    servers = " ".join([text(facts, "versions", "identity"), *facts[IMAGES]])
+    servers = " ".join([text_at(facts, "versions", "identity"), *facts[IMAGES]])
     facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, servers)}
     text_files.write_text(run_folder / RUN, json.dumps(facts, indent=1) + "\n")
 

@@ -20,41 +20,41 @@ STANDARD_INPUT = "standard input"
 _SUFFIXES = (".yaml", ".yml", ".json")
 
 
-def at(data: Any, *keys: str) -> dict[str, Any]:
+def mapping_at(data: Any, *keys: str) -> dict[str, Any]:
     """Return the mapping at a path, or an empty one."""
     for key in keys:
         data = data.get(key) if isinstance(data, dict) else None
     return data if isinstance(data, dict) else {}
 
 
-def listed(data: Any, *keys: str) -> list[Any]:
+def list_at(data: Any, *keys: str) -> list[Any]:
     """Return the list at a path, or an empty one."""
-    found = at(data, *keys[:-1]).get(keys[-1])
+    found = mapping_at(data, *keys[:-1]).get(keys[-1])
     return found if isinstance(found, list) else []
 
 
-def each(data: Any, *keys: str) -> list[dict[str, Any]]:
+def mappings_at(data: Any, *keys: str) -> list[dict[str, Any]]:
     """Return the mappings in the list at a path."""
-    return [one for one in listed(data, *keys) if isinstance(one, dict)]
+    return [one for one in list_at(data, *keys) if isinstance(one, dict)]
 
 
-def text(data: Any, *keys: str) -> str:
+def text_at(data: Any, *keys: str) -> str:
     """Return the single value at a path as text, or an empty one."""
-    found = at(data, *keys[:-1]).get(keys[-1])
-    return "" if found is None or isinstance(found, dict | list) else plain(found)
+    found = mapping_at(data, *keys[:-1]).get(keys[-1])
+    return "" if found is None or isinstance(found, dict | list) else as_text(found)
 
 
-def texts(data: Any, *keys: str) -> dict[str, str]:
+def texts_at(data: Any, *keys: str) -> dict[str, str]:
     """Return the mapping at a path with its values as text, as labels have them."""
-    return {str(key): plain(value) for key, value in at(data, *keys).items() if value is not None}
+    return {str(key): as_text(value) for key, value in mapping_at(data, *keys).items() if value is not None}
 
 
-def number(data: Any, *keys: str, default: int = 0) -> int:
+def int_at(data: Any, *keys: str, default: int = 0) -> int:
     """Return the whole number at a path."""
-    return int(found) if re.fullmatch("[0-9]{1,9}", found := text(data, *keys)) else default
+    return int(found) if re.fullmatch("[0-9]{1,9}", found := text_at(data, *keys)) else default
 
 
-def plain(value: Any) -> str:
+def as_text(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
@@ -62,7 +62,7 @@ def flattened(data: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str
     """Yield the path and the value of everything that is not a mapping with keys."""
     if isinstance(data, dict) and data:
         for key, value in data.items():
-            yield from flattened(value, (*path, plain(key)))
+            yield from flattened(value, (*path, as_text(key)))
     elif path:
         yield path, data
 
@@ -76,18 +76,18 @@ def merged(lower: Mapping[str, Any], upper: Mapping[str, Any]) -> dict[str, Any]
     """Merge two sets of values as Helm does: mappings key by key, and anything else by replacement."""
     found = dict(lower)
     for key, value in upper.items():
-        found[key] = merged(at(found, key), value) if isinstance(value, dict) else value
+        found[key] = merged(mapping_at(found, key), value) if isinstance(value, dict) else value
     return found
 
 
 def matches(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     """Return whether a selector with `matchLabels` and `matchExpressions` selects these labels."""
-    for term in each(selector, "matchExpressions"):
-        key, operator = text(term, "key"), text(term, "operator")
-        has = key in labels if "Exist" in operator else labels.get(key) in [*map(plain, listed(term, "values"))]
+    for term in mappings_at(selector, "matchExpressions"):
+        key, operator = text_at(term, "key"), text_at(term, "operator")
+        has = key in labels if "Exist" in operator else labels.get(key) in [*map(as_text, list_at(term, "values"))]
         if has == (operator in ("NotIn", "DoesNotExist")):
             return False
-    return texts(selector, "matchLabels").items() <= labels.items()
+    return texts_at(selector, "matchLabels").items() <= labels.items()
 
 
 @dataclass(eq=False, repr=False)
@@ -100,10 +100,10 @@ class Object:
     default_namespace: str = "default"
 
     def __post_init__(self) -> None:
-        self.kind, self.name = text(self.data, "kind"), text(self.data, "metadata", "name")
-        self.spec, self.annotations = at(self.data, "spec"), texts(self.data, "metadata", "annotations")
-        self.written_namespace = text(self.data, "metadata", "namespace")
-        self.group = text(self.data, "apiVersion").rpartition("/")[0]
+        self.kind, self.name = text_at(self.data, "kind"), text_at(self.data, "metadata", "name")
+        self.spec, self.annotations = mapping_at(self.data, "spec"), texts_at(self.data, "metadata", "annotations")
+        self.written_namespace = text_at(self.data, "metadata", "namespace")
+        self.group = text_at(self.data, "apiVersion").rpartition("/")[0]
         self.hooks = set(re.findall(r"[\w-]+", self.annotations.get("helm.sh/hook", "")))
 
     def __str__(self) -> str:
@@ -131,8 +131,8 @@ def parse(content: str, name: str) -> list[Object]:
     found: list[Object] = []
     for node, data in kubernetes_documents(content, name):
         before = bisect_right(marks, node.start_mark.line, key=lambda mark: mark[0])
-        for one in each(data, "items") if text(data, "kind").endswith("List") else [data]:
-            if text(one, "kind") and text(one, "apiVersion"):
+        for one in mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]:
+            if text_at(one, "kind") and text_at(one, "apiVersion"):
                 found.append(Object(one, marks[before - 1][1] if before else ""))
     return found
 

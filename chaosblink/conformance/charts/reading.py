@@ -15,7 +15,16 @@ from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import failover_rules, objects, start_rules, values
 from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
-from chaosblink.conformance.charts.rules import HOLDS, ChartRule, Found, Subject, Wrong, kill_of, product_modules, rule
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartFindings,
+    ChartRelease,
+    ChartRule,
+    Violation,
+    chart_rule,
+    leader_kill_of,
+    product_modules,
+)
 from chaosblink.conformance.live import RULES_OFF, rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.redaction import without_secrets
@@ -25,15 +34,15 @@ from chaosblink.system import schemas
 from chaosblink.system.yaml_files import read_yaml
 
 
-@rule(
+@chart_rule(
     "chart-render",
     START,
     "The chart renders with these values",
     effect="Helm installs nothing, and no other rule can be applied",
     fix="correct that template or value, and ask again, because Helm stops at the first error",
 )
-def _renders(outcome: Renderer | RenderError) -> Found:
-    yield Wrong(str(outcome)) if isinstance(outcome, RenderError) else HOLDS
+def _renders(outcome: Renderer | RenderError) -> ChartFindings:
+    yield Violation(str(outcome)) if isinstance(outcome, RenderError) else HOLDS
     if isinstance(outcome, Renderer) and outcome.skipped_schema:
         yield Unexamined("whether the values fit the chart's schema, which refers to a URL that does not answer")
 
@@ -57,7 +66,7 @@ def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: 
 @contextmanager
 def opened(
     chart: Chart, off: Mapping[str, str], with_values: bool = False, beside: Sequence[objects.Object] = ()
-) -> Iterator[tuple[ChartReading, Renderer, Subject | None]]:
+) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None]]:
     """Yield what `read_chart` returns, with the chart for an installation, and its objects if it renders.
 
     `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
@@ -95,7 +104,7 @@ def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | No
 
 def rules_off(file: Path) -> dict[str, str]:
     """Return the reasons under a file's key `rules_off`. It may be a platform file, with rules for live servers."""
-    off = objects.texts(read_yaml(file), RULES_OFF)
+    off = objects.texts_at(read_yaml(file), RULES_OFF)
     if not off or not all(len(reason.split()) > 1 for reason in off.values()):
         raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
     known = [one.name for one in every_rule()]
@@ -106,7 +115,7 @@ def rules_off(file: Path) -> dict[str, str]:
     return off
 
 
-def _about_values(renderer: Renderer, release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
+def _about_values(renderer: Renderer, release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
     if reason := off.get(values.unread.name):
         off = {values.unread_addresses.name: reason, **off}
@@ -114,17 +123,17 @@ def _about_values(renderer: Renderer, release: Subject, off: Mapping[str, str]) 
     return [one.apply(subject, off) for one in (values.unread, values.unread_addresses)]
 
 
-def _subject(found: list[objects.Object], namespace: str) -> Subject:
+def _subject(found: list[objects.Object], namespace: str) -> ChartRelease:
     if len(found) > objects.MOST_OBJECTS:
         raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
-    release = Subject(found, namespace)
+    release = ChartRelease(found, namespace)
     for box in release.servers:
-        if not re.fullmatch("[0-9]*", objects.text(box.workload.object.spec, "replicas")):
+        if not re.fullmatch("[0-9]*", objects.text_at(box.workload.object.spec, "replicas")):
             raise PlatformError(f"`replicas` of {box} is no whole number; fill in any placeholder first")
     return release
 
 
-def _judged(release: Subject, off: Mapping[str, str]) -> list[ChartResult | None]:
+def _judged(release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
     return [one.apply(release, off) for one in every_rule()[1:] if one.question != VALUES]
 
 
@@ -144,12 +153,12 @@ def _unread(source: str, options: str) -> ChartReading:
     return ChartReading([], [], options, datetime.datetime.now().astimezone(), 0, cluster=source, source=source)
 
 
-def _with(unread: ChartReading, results: list[ChartResult | None], release: Subject | None = None) -> ChartReading:
+def _with(unread: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None) -> ChartReading:
     workloads = list(dict.fromkeys(box.workload for box in release.servers)) if release else []
     return replace(
         unread,
         results=[one for one in results if one],
         servers=[str(pods) for pods in workloads],
-        proof=" ".join(dict.fromkeys(filter(None, map(kill_of, workloads)))),
+        proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_of, workloads)))),
         seconds=(datetime.datetime.now().astimezone() - unread.began).total_seconds(),
     )

@@ -12,7 +12,18 @@ from pathlib import PurePosixPath
 from typing import Any, NamedTuple
 
 from chaosblink.components import signs
-from chaosblink.conformance.charts.objects import Object, at, each, listed, matches, nested, number, plain, text, texts
+from chaosblink.conformance.charts.objects import (
+    Object,
+    as_text,
+    int_at,
+    list_at,
+    mapping_at,
+    mappings_at,
+    matches,
+    nested,
+    text_at,
+    texts_at,
+)
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
 _SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$")
@@ -75,7 +86,7 @@ class Release:
 
     def behind(self, service: Object) -> list[Workload]:
         """Return the workloads among whose pods a Service chooses."""
-        selector = texts(service.spec, "selector")
+        selector = texts_at(service.spec, "selector")
         near = [one for one in self.workloads if one.namespace == service.namespace] if selector else []
         return [one for one in near if one.may_match({"matchLabels": selector}, with_role=True)]
 
@@ -112,8 +123,8 @@ class Release:
 def content_of(holder: Object) -> dict[str, str]:
     """Return the keys of a ConfigMap or a Secret with their texts."""
     if holder.kind != SECRET:
-        return dict.fromkeys(texts(holder.data, "binaryData"), "") | texts(holder.data, "data")
-    return {key: _decoded(value) for key, value in texts(holder.data, "data").items()} | texts(
+        return dict.fromkeys(texts_at(holder.data, "binaryData"), "") | texts_at(holder.data, "data")
+    return {key: _decoded(value) for key, value in texts_at(holder.data, "data").items()} | texts_at(
         holder.data, "stringData"
     )
 
@@ -130,44 +141,46 @@ class Workload:
 
     def __init__(self, release: Release, owner: Object) -> None:
         self.release, self.object, self.name, self.namespace = release, owner, owner.name, owner.namespace
-        spec = at(owner.spec, "jobTemplate", "spec") or owner.spec
-        template = owner.data if owner.kind == "Pod" else at(spec, "template")
-        self.spec, self.labels = at(template, "spec"), texts(template, "metadata", "labels")
-        self.annotations = texts(template, "metadata", "annotations")
+        spec = mapping_at(owner.spec, "jobTemplate", "spec") or owner.spec
+        template = owner.data if owner.kind == "Pod" else mapping_at(spec, "template")
+        self.spec, self.labels = mapping_at(template, "spec"), texts_at(template, "metadata", "labels")
+        self.annotations = texts_at(template, "metadata", "annotations")
         self.is_job = owner.kind.endswith("Job") or bool(owner.hooks and owner.kind == "Pod")
-        self.operated = at(owner.data, "operated")
+        self.operated = mapping_at(owner.data, "operated")
         """The operator's own object, if this workload only stands for the pods that the operator will make."""
-        self.volumes = {text(one, "name"): one for one in each(self.spec, "volumes")}
-        for claim in each(owner.spec, "volumeClaimTemplates"):
-            self.volumes[text(claim, "metadata", "name")] = {"persistentVolumeClaim": {}}
-        self.containers = [Container(self, one) for one in each(self.spec, "containers")]
-        self.init_containers = [Container(self, one) for one in each(self.spec, "initContainers")]
+        self.volumes = {text_at(one, "name"): one for one in mappings_at(self.spec, "volumes")}
+        for claim in mappings_at(owner.spec, "volumeClaimTemplates"):
+            self.volumes[text_at(claim, "metadata", "name")] = {"persistentVolumeClaim": {}}
+        self.containers = [Container(self, one) for one in mappings_at(self.spec, "containers")]
+        self.init_containers = [Container(self, one) for one in mappings_at(self.spec, "initContainers")]
         self.all_containers = [*self.init_containers, *self.containers]
 
     def __str__(self) -> str:
-        return f"{text(self.operated, 'kind') or self.object.kind} {self.name}"
+        return f"{text_at(self.operated, 'kind') or self.object.kind} {self.name}"
 
     @cached_property
     def replicas(self) -> int:
         """The least number of its pods."""
         for scaler in self.release.every("HorizontalPodAutoscaler"):
-            if scaler.namespace == self.namespace and text(scaler.spec, "scaleTargetRef", "name") == self.name:
-                return number(scaler.spec, "minReplicas", default=1)
-        return number(self.object.spec, "replicas", default=3 if self.object.kind == "DaemonSet" else 1)
+            if scaler.namespace == self.namespace and text_at(scaler.spec, "scaleTargetRef", "name") == self.name:
+                return int_at(scaler.spec, "minReplicas", default=1)
+        return int_at(self.object.spec, "replicas", default=3 if self.object.kind == "DaemonSet" else 1)
 
     def selected_by(self, kind: str, key: str) -> list[Object]:
         """Return the objects of a kind whose selector under `key` selects its pods."""
         near = [one for one in self.release.every(kind) if one.namespace == self.namespace]
-        return [one for one in near if self.may_match(at(one.spec, key))]
+        return [one for one in near if self.may_match(mapping_at(one.spec, key))]
 
     def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
         """Return whether a selector can select one of its pods, once they have their numbers and roles.
 
         Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
         """
-        wanted = list(texts(selector, "matchLabels").items())
-        for term in (term for term in each(selector, "matchExpressions") if "Not" not in text(term, "operator")):
-            wanted += [(text(term, "key"), plain(one)) for one in listed(term, "values") or [f"{self.name}-0"]]
+        wanted = list(texts_at(selector, "matchLabels").items())
+        for term in (
+            term for term in mappings_at(selector, "matchExpressions") if "Not" not in text_at(term, "operator")
+        ):
+            wanted += [(text_at(term, "key"), as_text(one)) for one in list_at(term, "values") or [f"{self.name}-0"]]
         may_lead = any(key in self.labels for key, _ in wanted) or any(box.kind for box in self.containers)
         roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
         added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
@@ -188,33 +201,35 @@ class Workload:
 
     def references(self) -> Iterator[Reference]:
         """Yield the objects without which its pods do not start."""
-        if (account := text(self.spec, "serviceAccountName")) not in ("", "default"):
+        if (account := text_at(self.spec, "serviceAccountName")) not in ("", "default"):
             yield Reference("ServiceAccount", account)
-        mounted = {text(mount, "name") for box in self.all_containers for mount in each(box.spec, "volumeMounts")}
+        mounted = {
+            text_at(mount, "name") for box in self.all_containers for mount in mappings_at(box.spec, "volumeMounts")
+        }
         for name, volume in self.volumes.items():
-            if claim := text(volume, "persistentVolumeClaim", "claimName"):
+            if claim := text_at(volume, "persistentVolumeClaim", "claimName"):
                 yield Reference("PersistentVolumeClaim", claim)
             for kind, source in _sources(volume) if name in mounted else ():
-                yield from _needed(kind, source, [text(item, "key") for item in each(source, "items")])
+                yield from _needed(kind, source, [text_at(item, "key") for item in mappings_at(source, "items")])
         for box in self.all_containers:
-            for variable in each(box.spec, "env"):
-                for kind, source in _refs(at(variable, "valueFrom"), "KeyRef"):
-                    yield from _needed(kind, source, [text(source, "key")])
-            for kind, source in (found for one in each(box.spec, "envFrom") for found in _refs(one, "Ref")):
+            for variable in mappings_at(box.spec, "env"):
+                for kind, source in _refs(mapping_at(variable, "valueFrom"), "KeyRef"):
+                    yield from _needed(kind, source, [text_at(source, "key")])
+            for kind, source in (found for one in mappings_at(box.spec, "envFrom") for found in _refs(one, "Ref")):
                 yield from _needed(kind, source, [])
 
 
 def _refs(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
-    both = (SECRET, at(data, f"secret{suffix}")), (CONFIG_MAP, at(data, f"configMap{suffix}"))
+    both = (SECRET, mapping_at(data, f"secret{suffix}")), (CONFIG_MAP, mapping_at(data, f"configMap{suffix}"))
     return [(kind, source) for kind, source in both if source]
 
 
 def _sources(volume: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
-    return [found for one in (volume, *each(volume, "projected", "sources")) for found in _refs(one, "")]
+    return [found for one in (volume, *mappings_at(volume, "projected", "sources")) for found in _refs(one, "")]
 
 
 def _name(source: dict[str, Any]) -> str:
-    return text(source, "secretName") or text(source, "name")
+    return text_at(source, "secretName") or text_at(source, "name")
 
 
 def _needed(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
@@ -229,10 +244,12 @@ class Container:
     spec: dict[str, Any]
 
     def __post_init__(self) -> None:
-        self.name, self.image = text(self.spec, "name"), signs.image_name(text(self.spec, "image"))
-        self.words = [plain(word) for key in ("command", "args") for word in listed(self.spec, key)]
-        self.ports = {number(port, "containerPort"): text(port, "name") for port in each(self.spec, "ports")}
-        self.mounts = {text(mount, "mountPath").rstrip("/"): mount for mount in each(self.spec, "volumeMounts")}
+        self.name, self.image = text_at(self.spec, "name"), signs.image_name(text_at(self.spec, "image"))
+        self.words = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
+        self.ports = {int_at(port, "containerPort"): text_at(port, "name") for port in mappings_at(self.spec, "ports")}
+        self.mounts = {
+            text_at(mount, "mountPath").rstrip("/"): mount for mount in mappings_at(self.spec, "volumeMounts")
+        }
         self.is_in_front = bool(signs.IN_FRONT.search(f"{self.name} {self.image}"))
 
     def __str__(self) -> str:
@@ -270,20 +287,20 @@ class Container:
     @cached_property
     def variables(self) -> dict[str, Value]:
         found: dict[str, Value] = {}
-        for one in each(self.spec, "envFrom"):
+        for one in mappings_at(self.spec, "envFrom"):
             for kind, source in _refs(one, "Ref"):
                 keys = self._content(kind, source) or {}
-                found |= {text(one, "prefix") + key: self._value(kind, source, key) for key in keys}
-        for one in each(self.spec, "env"):
+                found |= {text_at(one, "prefix") + key: self._value(kind, source, key) for key in keys}
+        for one in mappings_at(self.spec, "env"):
             name, is_namespace = (
-                text(one, "name"),
-                text(one, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"),
+                text_at(one, "name"),
+                text_at(one, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"),
             )
-            written = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, found), text(one, "value"))
+            written = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, found), text_at(one, "value"))
             known = self.workload.namespace if is_namespace else None if one.get("valueFrom") else written
             found[name] = Value(known, f"the variable {name}")
-            for kind, source in _refs(at(one, "valueFrom"), "KeyRef"):
-                found[name] = self._value(kind, source, text(source, "key"))
+            for kind, source in _refs(mapping_at(one, "valueFrom"), "KeyRef"):
+                found[name] = self._value(kind, source, text_at(source, "key"))
         return found
 
     def variable(self, pattern: str) -> str:
@@ -295,9 +312,9 @@ class Container:
         """Its files from ConfigMaps and Secrets, by path."""
         found = {}
         for path, mount in self.mounts.items():
-            part = text(mount, "subPath")
-            for kind, source in _sources(self.workload.volumes.get(text(mount, "name"), {})):
-                chosen = {text(item, "path"): text(item, "key") for item in each(source, "items")}
+            part = text_at(mount, "subPath")
+            for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
+                chosen = {text_at(item, "path"): text_at(item, "key") for item in mappings_at(source, "items")}
                 content = self._content(kind, source)
                 keys = chosen or {key: key for key in ([part] if part and content is None else content or ())}
                 for name, key in keys.items():
@@ -322,9 +339,9 @@ class Container:
     @cached_property
     def unseen(self) -> str:
         """An object from outside the manifests that may hold any of its settings; empty if there is none."""
-        sources = [found for one in each(self.spec, "envFrom") for found in _refs(one, "Ref")]
+        sources = [found for one in mappings_at(self.spec, "envFrom") for found in _refs(one, "Ref")]
         for path, mount in self.mounts.items():
-            for kind, source in _sources(self.workload.volumes.get(text(mount, "name"), {})):
+            for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
                 if not re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {_name(source)}") and (
                     kind == CONFIG_MAP or re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
                 ):
@@ -340,7 +357,7 @@ class Container:
     def keeps(self, path: str = "") -> bool:
         """Return whether a path, or else any of its mounts, outlives the pod."""
         mounts = [self.mount_of(path)] if path else self.mounts.values()
-        return any(disk in self.workload.volumes.get(text(one, "name"), {}) for one in mounts for disk in _DISKS)
+        return any(disk in self.workload.volumes.get(text_at(one, "name"), {}) for one in mounts for disk in _DISKS)
 
 
 def _expanded(use: re.Match[str], variables: dict[str, Value]) -> str:

@@ -23,7 +23,7 @@ from chaosblink.report.chart_reading import ChartResult, Expected
 Values = dict[str, Any]
 
 
-class Wrong(NamedTuple):
+class Violation(NamedTuple):
     """A finding. It names objects and settings, but never a value that could be a secret."""
 
     why: str
@@ -34,7 +34,7 @@ class Wrong(NamedTuple):
     """The servers whose leader a proof would kill, if the rule is about any kind."""
 
 
-class Unknown(NamedTuple):
+class Undecided(NamedTuple):
     """The reason why the manifests do not answer a rule's question."""
 
     why: str
@@ -42,11 +42,11 @@ class Unknown(NamedTuple):
 
 HOLDS = None
 """What a rule yields for each subject that it has looked at. A rule that yields nothing is left out."""
-Found = Iterable[Wrong | Unknown | Unexamined | Expected | None]
+ChartFindings = Iterable[Violation | Undecided | Unexamined | Expected | None]
 
 
 @dataclass(frozen=True)
-class Product:
+class ChartSupport:
     """What a product's module `chart_rules` offers as `PRODUCT`, besides its rules."""
 
     words: Mapping[str, str] = field(default_factory=dict)
@@ -62,11 +62,11 @@ class Product:
     """Patterns for the names of its images and their variants, which count as not read unless a rule knows them."""
 
 
-class Subject(Release):
+class ChartRelease(Release):
     """A release with what the products know about it."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
-        self.products: list[Product] = [module.PRODUCT for module in product_modules()]
+        self.products: list[ChartSupport] = [module.PRODUCT for module in product_modules()]
         self.words = {kind: pattern for one in self.products for kind, pattern in one.words.items()}
         made = [
             Object(data, one.source) for one in objects for product in self.products for data in product.operated(one)
@@ -92,7 +92,7 @@ class ChartRule:
     effect: str
     fix: str
     experiment: str
-    check: Callable[[Any], Found]
+    check: Callable[[Any], ChartFindings]
 
     def apply(self, subject: Any, off: Mapping[str, str]) -> ChartResult | None:
         """Return its result, or None if it has nothing to look at."""
@@ -103,8 +103,8 @@ class ChartRule:
             said = list(self.check(subject))
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # its message could quote a secret
             return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
-        wrong = [one for one in said if isinstance(one, Wrong)]
-        unknown = _distinct(one.why for one in said if isinstance(one, Unknown))
+        wrong = [one for one in said if isinstance(one, Violation)]
+        unknown = _distinct(one.why for one in said if isinstance(one, Undecided))
         findings, values = _distinct(one.why for one in wrong), Values()
         for one in wrong:
             values = merged(values, one.values or {})
@@ -114,7 +114,7 @@ class ChartRule:
             "; ".join(findings or unknown),
             self.effect if wrong else "",
             "; ".join(_distinct(one.fix or self.fix for one in wrong)),
-            self.experiment or next(filter(None, (kill_of(one.about) for one in wrong if one.about)), ""),
+            self.experiment or next(filter(None, (leader_kill_of(one.about) for one in wrong if one.about)), ""),
             findings=findings,
             has_gaps=bool(unknown),
             unexamined=_distinct(one.what for one in said if isinstance(one, Unexamined)),
@@ -124,25 +124,25 @@ class ChartRule:
         return result if said else None
 
 
-def rule(
+def chart_rule(
     name: str, question: str, title: str, *, effect: str, fix: str, experiment: str = ""
-) -> Callable[[Callable[[Any], Found]], ChartRule]:
+) -> Callable[[Callable[[Any], ChartFindings]], ChartRule]:
     """Turn a function that yields what is wrong into a rule."""
     return lambda check: ChartRule(name, question, title, effect, fix, experiment, check)
 
 
-def kill_of(pods: Workload) -> str:
+def leader_kill_of(pods: Workload) -> str:
     """Return the experiment that kills the leader among these pods; empty if they have none."""
     kinds = [components.KNOWN[box.kind] for box in pods.containers if box.kind]
     return next((f"{kind.name}-{kind.leading}-kill" for kind in kinds if kind.leading), "")
 
 
-def size(servers: list[Container]) -> int:
+def pod_count(servers: list[Container]) -> int:
     """Return how many pods these servers have together."""
     return sum(box.workload.replicas for box in servers)
 
 
-def named(servers: list[Container]) -> str:
+def names_of(servers: list[Container]) -> str:
     return " and ".join(map(str, servers))
 
 

@@ -6,9 +6,18 @@ import re
 from difflib import get_close_matches
 
 from chaosblink.conformance.charts.addresses import Address, nearest_service
-from chaosblink.conformance.charts.objects import Object, at, each, matches, number, text, texts
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, matches, text_at, texts_at
 from chaosblink.conformance.charts.release import CONFIG_MAP, SECRET, Reference, Workload, content_of
-from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Wrong, kill_of, named, rule, size
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartFindings,
+    ChartRelease,
+    Violation,
+    chart_rule,
+    leader_kill_of,
+    names_of,
+    pod_count,
+)
 from chaosblink.report.chart_reading import START, Expected
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
@@ -16,95 +25,95 @@ _COPIED = re.compile("reflect|replicat|kubed|sync")
 _BEFORE = "pre-install"
 
 
-@rule(
+@chart_rule(
     "chart-workloads",
     START,
     "Every workload gets its pods, and every server a disk of its own",
     effect="these pods never run",
     fix="give the pods' template the labels of the selector",
 )
-def workloads(release: Subject) -> Found:
+def workloads(release: ChartRelease) -> ChartFindings:
     for pods in release.workloads:
-        is_refused = not pods.is_job and not matches(at(pods.object.spec, "selector"), pods.labels)
-        yield Wrong(f"the selector of {pods} does not match its own pods") if is_refused else HOLDS
+        is_refused = not pods.is_job and not matches(mapping_at(pods.object.spec, "selector"), pods.labels)
+        yield Violation(f"the selector of {pods} does not match its own pods") if is_refused else HOLDS
     for kind in dict.fromkeys(box.kind for box in release.servers):
-        for servers in (one for one in release.sets(kind) if not size(one)):
-            yield Wrong(f"{named(servers)} has zero replicas", "raise the number of replicas")
+        for servers in (one for one in release.sets(kind) if not pod_count(one)):
+            yield Violation(f"{names_of(servers)} has zero replicas", "raise the number of replicas")
     for pods in (box.workload for box in release.servers if box.workload.replicas > 1):
-        if kill_of(pods) and (claim := _shared_claim(pods)):
+        if leader_kill_of(pods) and (claim := _shared_claim(pods)):
             why = f"all {pods.replicas} servers of {pods} keep their data on the one claim {claim}"
-            yield Wrong(why, "give each server its own claim, with `volumeClaimTemplates`")
+            yield Violation(why, "give each server its own claim, with `volumeClaimTemplates`")
 
 
 def _shared_claim(pods: Workload) -> str:
     """Return the claim on which all pods would use the same folder for their data."""
     mounts = [one for box in pods.containers if box.kind for one in box.mounts.values() if "subPathExpr" not in one]
-    names = [text(one, "name") for one in mounts if "data" in text(one, "name") + text(one, "mountPath")]
-    claims = [text(pods.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
-    return claims[0] if claims and all(claims) and not each(pods.object.spec, "volumeClaimTemplates") else ""
+    names = [text_at(one, "name") for one in mounts if "data" in text_at(one, "name") + text_at(one, "mountPath")]
+    claims = [text_at(pods.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
+    return claims[0] if claims and all(claims) and not mappings_at(pods.object.spec, "volumeClaimTemplates") else ""
 
 
-@rule(
+@chart_rule(
     "chart-volumes",
     START,
     "Every mount has a volume",
     effect="Kubernetes refuses these workloads",
     fix="define the volume, or remove the mount",
 )
-def volumes(release: Subject) -> Found:
+def volumes(release: ChartRelease) -> ChartFindings:
     for pods in release.workloads:
         yield HOLDS
-        mounted = [text(one, "name") for box in pods.all_containers for one in each(box.spec, "volumeMounts")]
+        mounted = [text_at(one, "name") for box in pods.all_containers for one in mappings_at(box.spec, "volumeMounts")]
         for name in (name for name in mounted if name not in pods.volumes):
-            yield Wrong(f"{pods} mounts the volume {name}, which it does not define")
+            yield Violation(f"{pods} mounts the volume {name}, which it does not define")
 
 
-@rule(
+@chart_rule(
     "chart-references",
     START,
     "Every ConfigMap and Secret that the chart makes is where its pods look for it",
     effect="those pods never start",
     fix="correct the name, or add the object",
 )
-def references(release: Subject) -> Found:
+def references(release: ChartRelease) -> ChartFindings:
     needs = [(pods, one) for pods in release.workloads for one in dict.fromkeys(pods.references())]
     used = {(one.kind, pods.namespace, one.name) for pods, one in needs}
     for pods, (kind, name, key) in needs:
         yield HOLDS
         if found := release.find(kind, pods.namespace, name):
             if key and (content := content_of(found)) and key not in content:
-                yield Wrong(f"{pods} needs the key {key}, which the {found} lacks", "correct the key's name")
+                yield Violation(f"{pods} needs the key {key}, which the {found} lacks", "correct the key's name")
             continue
         unused = [one for one in release.every(kind) if (kind, one.namespace, one.name) not in used]
         yield _absent(release, pods, Reference(kind, name), unused)
 
 
-def _absent(release: Subject, pods: Workload, needed: Reference, unused: list[Object]) -> Wrong | Expected:
+def _absent(release: ChartRelease, pods: Workload, needed: Reference, unused: list[Object]) -> Violation | Expected:
     """Decide whether the chart was meant to make an object, or whether it may come from outside."""
     kind, name, _ = needed
     expected = Expected(f"the {kind} {name} in {pods.namespace}")
-    if any(one.name == name or name in texts(one.spec).values() for one in release.custom):
+    if any(one.name == name or name in texts_at(one.spec).values() for one in release.custom):
         return expected
     for other in (one for one in unused if one.name == name and not any(map(_COPIED.search, one.annotations))):
         why = f"{pods} runs in the namespace {pods.namespace}, but its {other} is in {other.namespace}"
-        return Wrong(why, "make the object in the pods' namespace")
+        return Violation(why, "make the object in the pods' namespace")
     near = [one.name for one in unused if one.namespace == pods.namespace]
     alike = [one for one in near if one.endswith(f"-{name}")]
     if alike := alike or (get_close_matches(name, near, 1, 0.9) if kind == CONFIG_MAP else []):
-        return Wrong(f"{pods} needs the {kind} {name}, but the chart calls it {alike[0]}")
+        return Violation(f"{pods} needs the {kind} {name}, but the chart calls it {alike[0]}")
     if kind == CONFIG_MAP and re.fullmatch(rf"{re.escape(pods.name)}(-(config\w*|cm|env|scripts?|settings))?", name):
-        return Wrong(f"{pods} needs the {kind} {name}, which is not rendered")
+        return Violation(f"{pods} needs the {kind} {name}, which is not rendered")
     return expected
 
 
-@rule(
+@chart_rule(
     "chart-services",
     START,
     "Every address inside the release leads to a Service with pods",
     effect="these clients cannot connect",
     fix="correct the address",
 )
-def services(release: Subject) -> Found:
+def services(release: ChartRelease) -> ChartFindings:
     used = [(pods, address) for pods, addresses in release.addresses.items() for address in addresses]
     lost = {(one.service, one.namespace) for _, one in used if missing(release, one)}
     for pods, address in used:
@@ -112,27 +121,27 @@ def services(release: Subject) -> Found:
         if address.kind and not address.found_in(release) and (address.service, address.namespace) not in lost:
             yield Expected(f"the Service {address.service} in {address.namespace}")
     for pods in dict.fromkeys(box.workload for box in release.servers if box.workload.replicas > 1):
-        name = text(pods.object.spec, "serviceName")
+        name = text_at(pods.object.spec, "serviceName")
         if name and f".{name}" in pods.containers[0].everything and not release.find("Service", pods.namespace, name):
-            yield Wrong(f"{pods} lacks the Service {name}, which gives its pods their names", "add that Service")
+            yield Violation(f"{pods} lacks the Service {name}, which gives its pods their names", "add that Service")
 
 
-def _unreachable(release: Subject, pods: Workload, address: Address) -> Wrong | None:
+def _unreachable(release: ChartRelease, pods: Workload, address: Address) -> Violation | None:
     said = f"{pods} connects to {address} ({address.key})"
     if meant := missing(release, address):
-        return Wrong(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
+        return Violation(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
     if not (service := address.found_in(release)):
         return HOLDS
-    if texts(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
-        return HOLDS if release.custom else Wrong(f"{said}, which selects no pod", "correct the Service's selector")
-    ports = [number(one, "port") for one in each(service.spec, "ports")]
+    if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
+        return HOLDS if release.custom else Violation(f"{said}, which selects no pod", "correct the Service's selector")
+    ports = [int_at(one, "port") for one in mappings_at(service.spec, "ports")]
     is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
     if address.port and ports and address.port not in ports and not is_only_a_name:
-        return Wrong(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
+        return Violation(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
     return HOLDS
 
 
-def missing(release: Subject, address: Address) -> Object | None:
+def missing(release: ChartRelease, address: Address) -> Object | None:
     """Return the Service that an address was meant for; None if it is right, or may belong to another release."""
     if address.found_in(release) or any(address.service.startswith(one.name) for one in release.foreign if one.name):
         return None
@@ -143,14 +152,14 @@ def missing(release: Subject, address: Address) -> Object | None:
     return meant if is_ours and (address.kind or address.scheme or address.port) else None
 
 
-@rule(
+@chart_rule(
     "chart-hooks",
     START,
     "No hook needs something that Helm installs after it",
     effect="the installation fails, because Helm waits for the hook first",
     fix="make it an ordinary Job, or install what it needs as an earlier release",
 )
-def hooks(release: Subject) -> Found:
+def hooks(release: ChartRelease) -> ChartFindings:
     for pods in (one for one in release.workloads if one.is_job and _BEFORE in one.object.hooks):
         yield HOLDS
         needed = [release.find(kind, pods.namespace, name) for kind, name, _ in pods.references()]
@@ -164,7 +173,7 @@ def hooks(release: Subject) -> Found:
         if names := [f"the {one.data.get('operated', one.data)['kind']} {one.name}" for one in late]:
             why = f"the {_BEFORE} hook {pods} needs {' and '.join(names)}, which Helm installs later"
             only_servers = all(one.kind not in (SECRET, CONFIG_MAP) for one in late)
-            yield Wrong(why, values=release.repair(pods, "chart-hooks") if only_servers else None)
+            yield Violation(why, values=release.repair(pods, "chart-hooks") if only_servers else None)
 
 
 def comes_after(needed: Object, hook: Object) -> bool:

@@ -16,9 +16,9 @@ from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.helm import Renderer
-from chaosblink.conformance.charts.objects import at, each, flattened, merged, plain, text
+from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at, mappings_at, merged, text_at
 from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
-from chaosblink.conformance.charts.rules import HOLDS, Found, Subject, Unknown, Wrong, rule
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.start_rules import missing
 from chaosblink.report.chart_reading import VALUES
 from chaosblink.system.redaction import NAMED
@@ -35,13 +35,13 @@ _TRIED = 3
 class Values:
     """The values of one reading: the user's, and those that the chart gives its sub-charts."""
 
-    def __init__(self, renderer: Renderer, release: Subject) -> None:
+    def __init__(self, renderer: Renderer, release: ChartRelease) -> None:
         self.release, self._renderer = release, renderer
         self._chart, self._given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
         self._inherited, self._own = self._chart.inherited(), self._chart.data("values.yaml")
         self._own_places = _places(str(Path(renderer.chart.source, "values.yaml")), self._chart.text("values.yaml"))
         self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
-        own = {key: value for key, value in self._own.items() if self._is_its_own(plain(key))}
+        own = {key: value for key, value in self._own.items() if self._is_its_own(as_text(key))}
         self.defaults = dict(flattened(merged(self._inherited, own)))
         """The keys that the charts declare for themselves, with their defaults."""
         self.effective = merged(merged(self._inherited, self._own), self._given)
@@ -79,7 +79,7 @@ class Values:
     def _is_off(self, key: Key, switches: set[Key]) -> bool:
         flags = [(*key[:depth], name) for depth in range(1, len(key)) for name in ("enabled", "create")]
         real = [flag for flag in flags if flag != key and (flag in switches or flag in self.defaults)]
-        return any(at(self.effective, *flag[:-1]).get(flag[-1]) is False for flag in real)
+        return any(mapping_at(self.effective, *flag[:-1]).get(flag[-1]) is False for flag in real)
 
     @cached_property
     def idle(self) -> tuple[list[Key], int]:
@@ -115,7 +115,7 @@ class Values:
         return changed(wanted if now in (None, "", [], {}) else now, 0)
 
     def now(self, key: Key) -> Any:
-        return at(self.effective, *key[:-1]).get(key[-1])
+        return mapping_at(self.effective, *key[:-1]).get(key[-1])
 
     def _similar(self, key: Key, known: list[Key]) -> list[Key]:
         """Return the most similar keys. A mapping without defaults, such as `resources`, stands for all inside it."""
@@ -136,7 +136,7 @@ class Values:
     def layers(self, key: Key) -> Iterator[tuple[str, Any]]:
         """Yield the place and the value of a key, and those in the chart's own values if the user replaces them."""
         yield self.place_of(key), self.written[key]
-        if (own := at(self._own, *key[:-1]).get(key[-1])) and key in self._own_places:
+        if (own := mapping_at(self._own, *key[:-1]).get(key[-1])) and key in self._own_places:
             yield ":".join(map(str, self._own_places[key])), own
 
     def place_of(self, key: Key) -> str:
@@ -183,26 +183,26 @@ def _places(name: str, content: str) -> dict[Key, tuple[str, int]]:
     return {key: (name, 0 if key in anchors else line) for key, line, _ in found}
 
 
-@rule(
+@chart_rule(
     "values-unread",
     VALUES,
     "Every value changes what is installed",
     effect="the chart's defaults apply instead",
     fix="move each value to a key that is read, or delete it",
 )
-def unread(values: Values) -> Found:
+def unread(values: Values) -> ChartFindings:
     yield HOLDS
     if values.written and not values.prober.is_repeatable:
-        yield Unknown("two renders with the same values differ in length, so a value's effect does not show")
+        yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
     elif values.written:
         dead, untried = values.idle
         groups: dict[tuple[str, Key, Key], list[Key]] = {}
         for key in dead:
             groups.setdefault((values.places[key][0], *_moved(key, values)), []).append(key)
         order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
-        yield from (Wrong(_sentence(values, old, new, keys)) for (_, old, new), keys in order)
+        yield from (Violation(_sentence(values, old, new, keys)) for (_, old, new), keys in order)
         if untried:
-            yield Unknown(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
+            yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
             yield Unexamined(f"the effect of {untried} values")
 
 
@@ -235,28 +235,28 @@ def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
 def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
     for key in keys:
         meant = new + key[len(old) :]
-        wanted, now = plain(values.written[key]), plain(values.now(meant))
+        wanted, now = as_text(values.written[key]), as_text(values.now(meant))
         is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
         if is_safe and wanted != now and not re.search(NAMED, key[-1], re.IGNORECASE):
             yield f", {'where ' + '.'.join(key[len(old) :]) if key != old else 'which'} is {now} and not {wanted}"
 
 
-@rule(
+@chart_rule(
     "values-addresses",
     VALUES,
     "The addresses in values without an effect would work",
     effect="moving these values to keys that are read is not enough",
     fix="name a Service that exists, and that follows the leader",
 )
-def unread_addresses(values: Values) -> Found:
+def unread_addresses(values: Values) -> ChartFindings:
     release = values.release
     dead = values.idle[0] if values.written and values.prober.is_repeatable else []
     for key, place, value in ((one, *layer) for one in dead for layer in values.layers(one)):
-        variables = {text(one, "name"): text(one, "value") for one in each({"list": value}, "list")}
-        settings = variables or {".".join(key[-3:]): plain(value)}
+        variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
+        settings = variables or {".".join(key[-3:]): as_text(value)}
         for address in addresses.in_settings(settings, release, release.objects[0].default_namespace, release.words):
             yield HOLDS
             if meant := missing(release, address):
                 count = addresses.spreads_over(release, meant, address.kind)
                 spread = f", which leads to all {count} servers" if count > 1 else ""
-                yield Wrong(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")
+                yield Violation(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")

@@ -16,8 +16,8 @@ from chaosblink.platforms.file.file_parts import Part, Parts, own_ports
 from chaosblink.platforms.file.file_schema import ACCOUNT, LOCUSTFILE, NOT_SERVERS, PATHS
 from chaosblink.platforms.file.method_settings import Description
 from chaosblink.platforms.file.place_keys import (
-    _AFTER_START_INPUT,
     AFTER_START,
+    AFTER_START_INPUT,
     CLUSTER,
     CONTAINERS,
     FAILOVER,
@@ -87,8 +87,8 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
             yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
         if not all(secret for secret, _ in part.sources.values()):
             yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
-        if _AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
-            yield f"{kind}.keys.{_AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
+        if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
+            yield f"{kind}.keys.{AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
         for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
             try:
                 shlex.split(part.written.get(key, ""))

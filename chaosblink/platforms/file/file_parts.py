@@ -12,7 +12,7 @@ from chaosblink.components.other_servers import is_other
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, Service, Services, entrances
 from chaosblink.platforms.file import server_keys
 from chaosblink.platforms.file.file_schema import LOCUSTFILE, NOT_SERVERS, PATHS
-from chaosblink.platforms.file.place_keys import AFTER_START, CLUSTER, _files_in_pod, place_of
+from chaosblink.platforms.file.place_keys import AFTER_START, CLUSTER, files_in_pod, place_of
 from chaosblink.system import redaction
 from chaosblink.system.state import write_private
 
@@ -97,7 +97,7 @@ class Part:
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
         """The Secret and key of each value in `keys` that is no file."""
-        files = _files_in_pod(self.written)
+        files = files_in_pod(self.written)
         split = {name: source.rpartition("/") for name, source in self.keys.items() if name not in files}
         return {name: (secret or self.secret, key) for name, (secret, _, key) in split.items()}
 

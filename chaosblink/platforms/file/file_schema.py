@@ -10,7 +10,7 @@ from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
 from chaosblink.platforms.file.place_keys import (
-    _AFTER_START_INPUT,
+    AFTER_START_INPUT,
     CLUSTER,
     COMMAND,
     CONTAINERS,
@@ -19,7 +19,7 @@ from chaosblink.platforms.file.place_keys import (
     PLACES,
     SOURCE,
     UNLISTED,
-    _files_in_pod,
+    files_in_pod,
     mapping,
     place_of,
     text,
@@ -77,12 +77,12 @@ def _entry(name: str, written: dict[str, Any], only_read: bool) -> Schema:
     secrets = (*entry.account, *entry.optional_account)
     if place == CLUSTER:
         key = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")
-        secrets += () if entry.account_of else (_AFTER_START_INPUT,)
+        secrets += () if entry.account_of else (AFTER_START_INPUT,)
         properties["keys"] = mapping(dict.fromkeys(secrets, key), "a mapping, as in {password: redis-password}")
     else:
         properties[ACCOUNT] = mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")
     required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
-    if _files_in_pod(written):
+    if files_in_pod(written):
         required = [key for key in required if key != "secret"]
     if only_read and place != CLUSTER and "host" not in entry.settings:  # or else it names the servers' certificates
         required = [key for key in required if key != "service"]

@@ -14,7 +14,7 @@ FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
 """The fault of a managed service and the key of its command, and the key of the time in which it must show."""
 AFTER_START = "after_start"
 """The key of the command that helps a server after the suite has started it again."""
-_AFTER_START_INPUT = "after_start_input"
+AFTER_START_INPUT = "after_start_input"
 """In a cluster, the secret that this command reads from its standard input."""
 LOG = "log"
 """The key that names the file with a server's log, or turns the collection of logs off."""
@@ -131,7 +131,7 @@ PLACES = {
 """Each place outside a cluster is named by the key that lists its servers, or its endpoint."""
 
 
-def _files_in_pod(entry: dict[str, Any]) -> dict[str, str]:
+def files_in_pod(entry: dict[str, Any]) -> dict[str, str]:
     """Return the values of an entry's `keys` that name a file in the servers' container, and not a Secret's key."""
     keys = entry.get("keys") if isinstance(entry.get("keys"), dict) else None
     return {name: source for name, source in (keys or {}).items() if str(source).startswith("/")}

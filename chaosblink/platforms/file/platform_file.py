@@ -74,12 +74,12 @@ def read(path: Path, only_read: bool = False) -> Parts:
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
     try:
-        return _checked(*_without_urls(content, path), path, only_read)
+        return checked_parts(*_without_urls(content, path), path, only_read)
     except FileError as error:
         raise FileError(f"{path}: {redaction.without_unusual(str(error).removeprefix(f'{path}: '), content)}") from None
 
 
-def _checked(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
+def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
     content = {str(name): _with_types(entry) for name, entry in content.items()}
     if (
         wrong := next(strangers(content), "")
@@ -106,14 +106,14 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
                 elif place_of(entry) == CLUSTER:
                     raise ValueError("a URL needs an entry with containers, machines or processes; or write `endpoint`")
                 elif all_sources(entry.get(ACCOUNT, {})):
-                    plain[kind] = urls.spelt_out(components.entry_of(kind), entry, key, path.resolve().parent)
+                    plain[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
         if kind not in sources and all_sources(entry.get(ACCOUNT)):
             its = components.entry_of(kind)
             try:
-                plain[kind] = urls._completed(its, entry, its._from_caller(entry))
+                plain[kind] = urls.with_url_values(its, entry, its._from_caller(entry))
             except ValueError as error:
                 raise FileError(f"{path}: {kind}: {error}") from None
     return plain, sources

@@ -129,7 +129,7 @@ def _latest(copy: str) -> str:
         if not url_of:
             return urls.value_of(source, directory)
         if copy.endswith(_USER):
-            return urls._read(components.KNOWN[url_of].entry, source, directory).username
+            return urls.read_url(components.KNOWN[url_of].entry, source, directory).username
         entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
         return urls.password(components.KNOWN[url_of].entry, entry)["password"]
     except (OSError, ValueError, PlatformError):  # it has no file, or that is being written

@@ -48,20 +48,20 @@ def is_url(written: Any) -> bool:
     return isinstance(written, str) and bool("://" in written or SOURCE.fullmatch(written))
 
 
-def spelt_out(kind: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
+def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
     """Return an entry with all that the URL in `key` says, except the password; ValueError with the next step.
 
     The entry's own keys come first. The first run's question then shows the hosts, and is asked again if they change.
     """
     written = entry[key]
-    url = _read(kind, written, directory)
+    url = read_url(kind, written, directory)
     said = kind.from_url(url)
     if said.pop("password", "") and not SOURCE.fullmatch(written):
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
-    return _completed(kind, entry, said) | {key: ",".join(authority(*each) for each in url.hosts)}
+    return with_url_values(kind, entry, said) | {key: ",".join(authority(*each) for each in url.hosts)}
 
 
-def _completed(kind: type[Entry], entry: dict[str, Any], said: Values) -> dict[str, Any]:
+def with_url_values(kind: type[Entry], entry: dict[str, Any], said: Values) -> dict[str, Any]:
     """Return an entry with the settings and files of `Entry.from_url` that it does not name itself."""
     files = {name: f"file:{value}" for name, value in said.items() if name not in kind.settings}
     account = {"account": files | entry.get("account", {})} if files else {}
@@ -76,12 +76,12 @@ def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
     if FROM_URL not in entry:
         return {}
     try:
-        return {"password": kind.from_url(_read(kind, entry[FROM_URL], entry["directory"])).get("password", "")}
+        return {"password": kind.from_url(read_url(kind, entry[FROM_URL], entry["directory"])).get("password", "")}
     except ValueError as error:
         raise PlatformError(f"{ENDPOINT if ENDPOINT in entry else 'service'}: {error}") from None
 
 
-def _read(kind: type[Entry], written: str, directory: str | Path) -> Url:
+def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
     if not kind.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
     text = value_of(written, directory) if SOURCE.fullmatch(written) else written

@@ -19,7 +19,7 @@ from chaosblink.instances import Instance, PlatformError, Service, Services, aut
 from chaosblink.platforms import logs
 from chaosblink.platforms.file import path_keys, platform_file
 from chaosblink.platforms.file.label_selectors import selects
-from chaosblink.platforms.file.place_keys import _files_in_pod
+from chaosblink.platforms.file.place_keys import files_in_pod
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
@@ -84,7 +84,7 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
     read = {name: held for name in part.secrets if (held := _secret(api, part, name)) is not None}
     refuse(_lacking(api, part, read))
     named = {name: read[secret][key] for name, (secret, key) in part.sources.items()}
-    files = {name: _in_pod(api, part, name, path) for name, path in _files_in_pod(part.written).items()}
+    files = {name: _in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
     held = part.entry.values(part.written, read.get(part.secret, {}), named | files)
     needed = part.entry.needed(held) if part.secret or files else ()
     if lacking := [name for name in needed if name not in held]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import path_keys
-from chaosblink.platforms.file.place_keys import AFTER_START, _files_in_pod
+from chaosblink.platforms.file.place_keys import AFTER_START, files_in_pod
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
 from chaosblink.platforms.kubernetes.allowing import all_or_nothing, existing, label, until_agents_are_ready
@@ -36,7 +36,7 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
 
 def _entered(parts: Parts) -> list[str]:
     """Return the namespaces in whose pods every run starts commands: to help a server, or to read a file."""
-    return [part.namespace for part in parts.values() if AFTER_START in part.written or _files_in_pod(part.written)]
+    return [part.namespace for part in parts.values() if AFTER_START in part.written or files_in_pod(part.written)]
 
 
 def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tuple[str, ...] = ()) -> list[Json]:

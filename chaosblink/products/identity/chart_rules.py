@@ -6,9 +6,18 @@ import re
 
 from chaosblink.components.signs import COMPONENT
 from chaosblink.conformance.charts.failover_rules import is_spread
-from chaosblink.conformance.charts.objects import at
+from chaosblink.conformance.charts.objects import mapping_at
 from chaosblink.conformance.charts.release import Container, Workload
-from chaosblink.conformance.charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartFindings,
+    ChartRelease,
+    ChartSupport,
+    Undecided,
+    Values,
+    Violation,
+    chart_rule,
+)
 from chaosblink.conformance.charts.start_rules import comes_after
 from chaosblink.report.chart_reading import FAIL_OVER, START
 
@@ -17,7 +26,7 @@ _DATABASE = re.compile(
 )
 
 
-def _zitadels(release: Subject) -> list[Container]:
+def _zitadels(release: ChartRelease) -> list[Container]:
     """Return ZITADEL's servers and its Jobs."""
     boxes = [box for pods in release.workloads for box in pods.containers if box.image == "zitadel"]
     return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
@@ -37,51 +46,51 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     if pods.labels.get(COMPONENT) != "start":
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
-    own = spread | {"labelSelector": at(pods.object.spec, "selector")}
+    own = spread | {"labelSelector": mapping_at(pods.object.spec, "selector")}
     apart = {"topologySpreadConstraints": [own]} if _is_misplaced(pods) else {}
     two = {"replicaCount": 2} if pods.replicas == 1 else {}
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
-PRODUCT = Product(repairs=_repairs)
+PRODUCT = ChartSupport(repairs=_repairs)
 
 
-@rule(
+@chart_rule(
     "identity-database",
     START,
     "ZITADEL knows its database",
     effect="ZITADEL looks for PostgreSQL in its own pod, and exits",
     fix="set `Database.Postgres.Host`, with a user and a password, under `zitadel.configmapConfig`",
 )
-def database(release: Subject) -> Found:
+def database(release: ChartRelease) -> ChartFindings:
     for box in _zitadels(release):
         if _DATABASE.search(box.everything):
             yield HOLDS
         elif source := box.unseen or next((one.origin for one in box.files.values() if one.text is None), ""):
-            yield Unknown(f"{box} may get its database from {source}")
+            yield Undecided(f"{box} may get its database from {source}")
         elif any(one.is_in_front for one in box.workload.all_containers) or "/vault/secrets" in " ".join(box.words):
-            yield Unknown(f"{box} may get its database from another container")
+            yield Undecided(f"{box} may get its database from another container")
         else:
             hook = box.workload.object
             own = [one for one in release.of_kind("postgresql") if comes_after(one.workload.object, hook)]
             too_early = f", and as a pre-install hook it runs before {own[0]} exists" if own else ""
-            yield Wrong(f"{box} has no database setting{too_early}")
+            yield Violation(f"{box} has no database setting{too_early}")
 
 
-@rule(
+@chart_rule(
     "identity-masterkey",
     START,
     "ZITADEL's master key has 32 bytes",
     effect="ZITADEL exits at once",
     fix="give it a key of exactly 32 bytes",
 )
-def masterkey(release: Subject) -> Found:
+def masterkey(release: ChartRelease) -> ChartFindings:
     for box in _zitadels(release):
         if (key := box.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
-            yield HOLDS if len(key.text) == 32 else Wrong(f"{key.origin} does not have 32 bytes")
+            yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes")
 
 
-@rule(
+@chart_rule(
     "identity-replicas",
     FAIL_OVER,
     "Identity has a second server, on another node",
@@ -89,12 +98,12 @@ def masterkey(release: Subject) -> Found:
     fix="run at least two",
     experiment="identity-node-kill",
 )
-def replicas(release: Subject) -> Found:
+def replicas(release: ChartRelease) -> ChartFindings:
     for box in release.of_kind("identity"):
         pods, values = box.workload, release.repair(box.workload, "identity-replicas")
         yield HOLDS
         if pods.replicas == 1:
-            yield Wrong(f"{box} has one pod", values=values)
+            yield Violation(f"{box} has one pod", values=values)
         elif pods.replicas and _is_misplaced(pods):
             why = f"nothing keeps the {pods.replicas} pods of {box} apart"
-            yield Wrong(why, "let its topology spread constraint select these pods", values)
+            yield Violation(why, "let its topology spread constraint select these pods", values)

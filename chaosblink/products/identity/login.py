@@ -1,6 +1,6 @@
 """A complete login as a browser and a login page perform it, described without any I/O.
 
-`login()` is a generator: it yields a `Request`, is sent the `Answer`, and returns `Tokens`; the caller (the asyncio
+`login()` is a generator: it yields a `Request`, is sent the `Response`, and returns `Tokens`; the caller (the asyncio
 prober, a Locust user, a probe) provides the HTTP client. Sources: ZITADEL's "Build your own login UI" with the session
 API v2, RFC 6749 (code), RFC 7636 (PKCE), OpenID Connect Core 1.0 section 3.1.3.7 (checks on an id_token).
 """
@@ -58,7 +58,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """An HTTP response; header names are in lower case."""
 
     status: int
@@ -102,7 +102,7 @@ class WrongPassword(LoginFailed):
     """The provider has refused the password, and may lock the user out after further tries."""
 
 
-Login = Generator[Request, Answer, Tokens]
+Login = Generator[Request, Response, Tokens]
 Opened = Callable[[Request | None], None]
 """Called as soon as a login has a session, with the request that ends it; None if the provider offers none."""
 
@@ -167,20 +167,20 @@ def check_password(person: Person, session_id: str) -> Request:
     return _json(person, "password", "PATCH", f"/v2/sessions/{session_id}", password)
 
 
-def check(step: str, answer: Answer) -> None:
+def check(step: str, answer: Response) -> None:
     """LoginFailed unless the status is 2xx or 3xx."""
     check_available(step, answer)
     if not 200 <= answer.status < 400:
         raise LoginFailed(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
-def check_available(step: str, answer: Answer) -> None:
+def check_available(step: str, answer: Response) -> None:
     """IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
     if answer.status >= 500 or (answer.status == 404 and b"unable to set instance" in answer.body):
         raise IdentityAway(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
-def _authorize(person: Person, asked: Authorization) -> Generator[Request, Answer, str]:
+def _authorize(person: Person, asked: Authorization) -> Generator[Request, Response, str]:
     # The header says that our login page, and not ZITADEL's own, takes the request over.
     answer = yield asked.request({"x-zitadel-login-client": person.login_client_id})
     check("authorize", answer)
@@ -193,7 +193,7 @@ def _authorize(person: Person, asked: Authorization) -> Generator[Request, Answe
     return query["authRequest"][0]
 
 
-def _page(person: Person, address: str) -> Generator[Request, Answer, None]:
+def _page(person: Person, address: str) -> Generator[Request, Response, None]:
     """Load the first form of login v2. Only a browser can submit it."""
     for _ in range(4):
         target = urlsplit(address)._replace(scheme="", netloc="").geturl()
@@ -208,7 +208,7 @@ def _error_in(address: str) -> str:
     return quotes.in_fields(dict(parse_qsl(urlsplit(address).query)))
 
 
-def _session(person: Person, opened: Opened) -> Generator[Request, Answer, dict[str, str]]:
+def _session(person: Person, opened: Opened) -> Generator[Request, Response, dict[str, str]]:
     user = {"checks": {"user": {"loginName": person.login_name}}}
     lifetime = {"lifetime": f"{person.session_s}s"} if person.session_s else {}
     answer = yield _json(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
@@ -220,7 +220,7 @@ def _session(person: Person, opened: Opened) -> Generator[Request, Answer, dict[
     return {"sessionId": identity, "sessionToken": value_of("password", answer, "sessionToken")}
 
 
-def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Answer, Tokens]:
+def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Response, Tokens]:
     form = {
         "grant_type": "authorization_code",
         "code": code,
@@ -245,7 +245,7 @@ def basic(name: str, secret: str) -> dict[str, str]:
     return {"authorization": "Basic " + base64.b64encode(f"{quote_plus(name)}:{quote_plus(secret)}".encode()).decode()}
 
 
-def lasts_s(granted: Answer) -> float:
+def lasts_s(granted: Response) -> float:
     """Return the lifetime that a token endpoint states for its refresh token, or for an access token without one."""
     grant = json.loads(granted.body)
     seconds = str(grant.get("refresh_expires_in" if grant.get("refresh_token") else "expires_in"))
@@ -257,7 +257,7 @@ def _json(person: Person, step: str, method: str, target: str, body: dict[str, A
     return Request(step, method, target, headers, json.dumps(body).encode())
 
 
-def value_of(step: str, answer: Answer, name: str) -> str:
+def value_of(step: str, answer: Response, name: str) -> str:
     """Return a value of an answer's object as text; LoginFailed when the step failed or the answer lacks it."""
     check(step, answer)
     try:

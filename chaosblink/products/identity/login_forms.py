@@ -10,13 +10,13 @@ from urllib.parse import urlencode, urlsplit
 from chaosblink.products.identity.login import (
     ABOUT_THE_PASSWORD,
     FORM,
-    Answer,
     Authorization,
     Login,
     LoginFailed,
     Opened,
     Person,
     Request,
+    Response,
     WrongPassword,
     check,
     check_available,
@@ -74,14 +74,14 @@ class Browser:
         cookies = {"cookie": "; ".join(self._cookies.values())} if self._cookies else {}
         return replace(request, headers=request.headers | cookies | {"accept-language": "en"})
 
-    def send(self, request: Request) -> Generator[Request, Answer, Answer]:
+    def send(self, request: Request) -> Generator[Request, Response, Response]:
         """Send a request, and keep the cookies of its answer."""
         answer = yield self.with_cookies(request)
         self._cookies |= {each.partition("=")[0]: each.partition(";")[0] for each in answer.cookies}
         return answer
 
 
-def leads_to_forms(answer: Answer) -> bool:
+def leads_to_forms(answer: Response) -> bool:
     """Whether the answer to an authorization request sends a browser to login v1."""
     return "authRequestID=" in answer.headers.get("location", "")
 
@@ -99,8 +99,8 @@ def login(person: Person, opened: Opened = lambda _: None) -> Login:
 
 
 def _through_the_pages(
-    person: Person, browser: Browser, answer: Answer, opened: Opened
-) -> Generator[Request, Answer, str]:
+    person: Person, browser: Browser, answer: Response, opened: Opened
+) -> Generator[Request, Response, str]:
     """Follow redirects and fill in each form once; return the address at the application."""
     filled: set[str] = set()
     step = "forms"
@@ -118,7 +118,7 @@ def _through_the_pages(
     raise LoginFailed("forms:endless")
 
 
-def _filled_in(person: Person, step: str, answer: Answer, filled: set[str]) -> Request:
+def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) -> Request:
     """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
     page = Page(answer.body)
     if said := page.texts["error"]:

@@ -13,7 +13,7 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import Outcome
-from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
+from chaosblink.products.identity.login import Login, LoginFailed, Person, Request, Response, Tokens, login
 from chaosblink.products.identity.route import LoginRoute
 
 
@@ -106,7 +106,7 @@ def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
     return asyncio.run(bounded())
 
 
-async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Request) -> Answer:
+async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Request) -> Response:
     """Send one request of a login and return what came back; redirects are not followed."""
     address = f"https://{route.host}:{route.port}{request.target}"
     async with client.request(
@@ -115,7 +115,7 @@ async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Reques
         return await read(answer)
 
 
-async def read(got: aiohttp.ClientResponse) -> Answer:
+async def read(got: aiohttp.ClientResponse) -> Response:
     """Return a whole response."""
     headers = {name.lower(): value for name, value in got.headers.items()}
-    return Answer(got.status, headers, await got.read(), tuple(got.headers.getall("set-cookie", ())))
+    return Response(got.status, headers, await got.read(), tuple(got.headers.getall("set-cookie", ())))

@@ -23,13 +23,13 @@ from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import (
     ABOUT_THE_PASSWORD,
     FORM,
-    Answer,
     Authorization,
     IdentityAway,
     Login,
     Opened,
     Person,
     Request,
+    Response,
     Tokens,
     WrongPassword,
     check,
@@ -74,7 +74,7 @@ def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda
     return replace(tokens, subject=value_of("userinfo", answer, "sub"))
 
 
-def with_grant(step: str, before: Tokens, granted: Answer) -> Tokens:
+def with_grant(step: str, before: Tokens, granted: Response) -> Tokens:
     """Return a login with the tokens of an answer; a refresh token stays unless the provider replaces it."""
     access = value_of(step, granted, "access_token")
     fresh = json.loads(granted.body).get("refresh_token")
@@ -118,7 +118,7 @@ def _at_zitadel(account: dict[str, str], opened: Opened) -> Login:
     return (yield from login(replace(person, page_at=page_at), opened=opened))
 
 
-def _has_forms(person: Person) -> Generator[Request, Answer, bool]:
+def _has_forms(person: Person) -> Generator[Request, Response, bool]:
     answer = yield Authorization(person).request()
     check("authorize", answer)
     return login_forms.leads_to_forms(answer)
@@ -151,7 +151,7 @@ def revocation(account: dict[str, str], tokens: Tokens) -> Request | None:
     return as_client("revoke", path, account, token=tokens.refresh_token or tokens.access_token, token_type_hint=hint)
 
 
-def has_ended(answer: Answer) -> bool:
+def has_ended(answer: Response) -> bool:
     """Whether the answer to a login's ending leaves nothing to try again: it is done, unknown, or not supported."""
     try:
         check_available("logout", answer)
@@ -279,7 +279,7 @@ class OpenIdPath(LoginPath):
                 return True
         return False
 
-    async def ask(self, request: Request) -> Answer:
+    async def ask(self, request: Request) -> Response:
         """Send one request over a new connection."""
         async with session(self._to.address, self._tls, limit=1) as client:
             return await self._send(client, request)
@@ -289,7 +289,7 @@ class OpenIdPath(LoginPath):
         hidden = ("password", "client_secret", "login_client_token")
         return quotes.safe(said, (account.get(key, "") for account in self.accounts for key in hidden))
 
-    async def _send(self, client: aiohttp.ClientSession, request: Request) -> Answer:
+    async def _send(self, client: aiohttp.ClientSession, request: Request) -> Response:
         issuer, secured = urlsplit(self._to.issuer), bool(self._to.ca_file and not request.to)
         async with client.request(
             request.method,

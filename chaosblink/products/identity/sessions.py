@@ -22,11 +22,11 @@ from chaosblink.history import Operation, Outcome
 from chaosblink.products.identity import login_forms, openid
 from chaosblink.products.identity.login import (
     FORM,
-    Answer,
     IdentityAway,
     LoginFailed,
     Person,
     Request,
+    Response,
     Tokens,
     basic,
     check,
@@ -212,7 +212,7 @@ class Sessions(Checks):
     async def _must_be_refused(self, request: Request) -> None:
         _check_refused(request.step, await self._ask(request))
 
-    async def _ask(self, request: Request) -> Answer:
+    async def _ask(self, request: Request) -> Response:
         """Return the identity's decision; IdentityAway if there is none.
 
         Without its database, ZITADEL rejects every token. So a rejection counts only if it is ready and repeats it.
@@ -226,25 +226,25 @@ class Sessions(Checks):
                 raise IdentityAway(f"{request.step}:rejected-once")
         return answer
 
-    async def _send(self, request: Request) -> Answer:
+    async def _send(self, request: Request) -> Response:
         async with session(turns(self._route.address), self._context, limit=1) as client:
             answer = await send(client, self._route, request)
         check_available(request.step, answer)
         return answer
 
 
-def _check_refused(step: str, answer: Answer) -> None:
+def _check_refused(step: str, answer: Response) -> None:
     if answer.status not in (400, 401):
         raise LoginFailed(f"{step}:{'accepted' if answer.status == 200 else answer.status}")
 
 
-def _rejects_token(request: Request, answer: Answer) -> bool:
+def _rejects_token(request: Request, answer: Response) -> bool:
     if request.step == "introspection":
         return value_of(request.step, answer, "active") == "False"
     return request.step == "userinfo" and answer.status == 401
 
 
-def renewed(answer: Answer, before: Tokens) -> Tokens:
+def renewed(answer: Response, before: Tokens) -> Tokens:
     """Return the tokens of a renewal; LoginFailed when one is missing, or the refresh token was not replaced."""
     access, fresh = (value_of("refresh", answer, f"{kind}_token") for kind in ("access", "refresh"))
     if fresh == before.refresh_token:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Guess, Product, Seen, Signs
+from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, ContainerFacts, Guess, Installer, Signs
 from chaosblink.products.identity.entry import ISSUER, ZITADEL
 
 TLS_PORT = 8443
@@ -13,7 +13,7 @@ IMPORTS = "/opt/keycloak/data/import"
 """The folder from which Keycloak imports files named REALM-realm.json."""
 PRODUCTS = (
     *(
-        Product(
+        Installer(
             KEYCLOAK,
             marks,
             (INSTANCE, label),
@@ -25,7 +25,7 @@ PRODUCTS = (
         )
         for label, marks in (("app", "app=keycloak"), (NAME, f"{NAME} in (keycloak,keycloakx)"))
     ),
-    Product(
+    Installer(
         "ZITADEL's chart",
         f"{NAME}=zitadel,{COMPONENT}=start",
         (INSTANCE, NAME),
@@ -41,7 +41,7 @@ PRODUCTS = (
 class IdentitySigns(Signs):
     """Also proposes the issuer."""
 
-    def settings(self, seen: Seen) -> dict[str, Guess]:
+    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
         """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
         host = seen.plain.get("url") or seen.probed_host
         base = (host if "://" in host else f"https://{host}").rstrip("/")
@@ -52,12 +52,12 @@ class IdentitySigns(Signs):
             issuer = f"{'https' if self.uses_tls(seen) else 'http'}://{seen.service}{path}"
         return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
 
-    def uses_tls(self, seen: Seen) -> bool:
+    def uses_tls(self, seen: ContainerFacts) -> bool:
         """Go by the port."""
         return seen.port == TLS_PORT
 
 
-def _realm(seen: Seen) -> str:
+def _realm(seen: ContainerFacts) -> str:
     """Return a realm that Keycloak imports, or else `master`."""
     names = [file.name for file in seen.files if str(file.parent) == IMPORTS]
     realms = {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))}

@@ -14,7 +14,7 @@ import aiohttp
 from chaosblink.clients.connections import Attempt
 from chaosblink.judgement.checkers.sessions import OWN_RULE
 from chaosblink.products.identity import openid
-from chaosblink.products.identity.login import Answer, IdentityAway, LoginFailed, Tokens, check, userinfo
+from chaosblink.products.identity.login import IdentityAway, LoginFailed, Response, Tokens, check, userinfo
 from chaosblink.products.identity.login_ledger import OpenLogin
 
 WITHIN_S = 10.0
@@ -57,7 +57,7 @@ class WatchedLogin:
             self._provider.ledger.ended(self.opened.pop())
             self.revoked = True
 
-    async def refresh(self) -> Answer:
+    async def refresh(self) -> Response:
         """Send the refresh token."""
         form = {"grant_type": "refresh_token", "refresh_token": self.tokens.refresh_token}
         request = openid.as_client("refresh", self.tokens.session["token_at"], self._account, **form)

@@ -14,7 +14,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, entrances
 from chaosblink.products.postgresql.description import TIMEOUTS
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, _in_any_language, _renew_account, for_libpq
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq, renew_account, translate_login_refusal
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE
@@ -60,10 +60,10 @@ def _renewing(spec: Spec) -> type[psycopg.Connection[Any]]:
         def connect(cls, *words: Any, **options: Any) -> Self:
             options |= newer
             try:
-                with _in_any_language(options):
+                with translate_login_refusal(options):
                     return super().connect(*words, **options)
             except psycopg.OperationalError as error:
-                if not _renew_account(newer, file, options, error):
+                if not renew_account(newer, file, options, error):
                     raise
             return cls.connect(*words, **options)
 
@@ -83,7 +83,7 @@ def _database(spec: Spec) -> dict[str, object]:
     place = {"host": hosts, "port": ports, "dbname": route.database, "application_name": name}
     service = spec.services.get("postgresql", Service())
     place |= {key: service.value(key) for key in TIMEOUTS if service.has(key)}
-    user, password = route._account()
+    user, password = route.credentials()
     account = {"user": user, "password": password, "client_encoding": "UTF8"}
     # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
     pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}

@@ -31,7 +31,7 @@ _LOOK_EVERY_S = 0.02
 """Seconds between two looks at the abandoned connections, while a client waits for room."""
 _SLOW_LOGIN_S, _GREETS_WITHIN_S = 0.5, 1.0
 """Seconds after which a login makes us ask whether the server accepts connections at all, and for its answer."""
-_REFUSED = "authentication failed"
+LOGIN_REFUSED = "authentication failed"
 
 
 class Budget:
@@ -172,12 +172,12 @@ class Budgets:
     async def connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
         """Try each host of libpq's parameters in turn, within that host's budget, until one refuses the password."""
         errors: list[psycopg.Error] = []
-        for one in _each_host(options):
+        for one in split_by_host(options):
             try:
                 return await self._connect(log_in, one)
             except psycopg.Error as error:
                 errors.insert(0, error)
-                if _REFUSED in str(error):
+                if LOGIN_REFUSED in str(error):
                     break
         raise errors[0] if len(errors) == 1 else type(errors[0])("\n".join(map(str, errors)))
 
@@ -194,6 +194,6 @@ class Budgets:
         return made
 
 
-def _each_host(options: Options) -> list[Options]:
+def split_by_host(options: Options) -> list[Options]:
     lists = {key: str(options[key]).split(",") for key in ("host", "hostaddr", "port") if key in options}
     return [options | {key: each[n % len(each)] for key, each in lists.items()} for n in range(len(lists["host"]))]

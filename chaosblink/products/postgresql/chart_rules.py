@@ -8,19 +8,19 @@ from typing import Any
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.failover_rules import misdirected
-from chaosblink.conformance.charts.objects import Object, at, number, text, texts
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at, texts_at
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    Found,
-    Product,
-    Subject,
-    Unknown,
+    ChartFindings,
+    ChartRelease,
+    ChartSupport,
+    Undecided,
     Values,
-    Wrong,
-    named,
-    rule,
-    size,
+    Violation,
+    chart_rule,
+    names_of,
+    pod_count,
 )
 from chaosblink.report.chart_reading import FAIL_OVER
 
@@ -32,9 +32,9 @@ _POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 def _operated(one: Object) -> list[dict[str, Any]]:
     """Return the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
-    if not text(one.data, "apiVersion").startswith("postgresql.cnpg.io/") or one.kind not in ("Cluster", "Pooler"):
+    if not text_at(one.data, "apiVersion").startswith("postgresql.cnpg.io/") or one.kind not in ("Cluster", "Pooler"):
         return []
-    metadata, labels = at(one.data, "metadata"), {"cnpg.io/cluster": one.name, "cnpg.io/podRole": "instance"}
+    metadata, labels = mapping_at(one.data, "metadata"), {"cnpg.io/cluster": one.name, "cnpg.io/podRole": "instance"}
 
     def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
         spec = {"selector": selector, "ports": [{"port": 5432}]}
@@ -43,9 +43,9 @@ def _operated(one: Object) -> list[dict[str, Any]]:
     if one.kind == "Pooler":
         return [service("", {})]
     box = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
-    all_labels = texts(metadata, "labels") | texts(one.spec, "inheritedMetadata", "labels") | labels
+    all_labels = texts_at(metadata, "labels") | texts_at(one.spec, "inheritedMetadata", "labels") | labels
     template = {"metadata": {"labels": all_labels}, "spec": {"containers": [box]}}
-    spec = {"replicas": number(one.spec, "instances", default=1), "template": template}
+    spec = {"replicas": int_at(one.spec, "instances", default=1), "template": template}
     pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, "operated": one.data}
     primary = labels | {"cnpg.io/instanceRole": "primary"}
     return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
@@ -80,7 +80,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     }
 
 
-PRODUCT = Product(
+PRODUCT = ChartSupport(
     {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     _repairs,
     _operated,
@@ -88,23 +88,23 @@ PRODUCT = Product(
 )
 
 
-def _clusters(release: Subject, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
+def _clusters(release: ChartRelease, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
     """Yield the first server and all that hold data, for each cluster with at least so many."""
     for servers in release.sets("postgresql"):
         data = [box for box in servers if box.variable("REPMGR_NODE_TYPE") != "witness"]
-        if size(data) >= least:
+        if pod_count(data) >= least:
             yield max(data, key=lambda box: box.workload.replicas), data
 
 
 def _is_off(server: Container, name: str) -> bool:
     """Return whether a setting's last value in CloudNativePG's parameters, the files or the options is off."""
     written = re.findall(rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.everything)
-    value = text(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
+    value = text_at(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
     return value.lower() in ("off", "local", "false", "no", "0")
 
 
 def _is_lenient(pods: Workload) -> bool:
-    return text(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
+    return text_at(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
 
 
 def _is_scripted(server: Container) -> bool:
@@ -113,7 +113,7 @@ def _is_scripted(server: Container) -> bool:
     return bool(server.unseen or not is_known or server.spec.get("command"))
 
 
-@rule(
+@chart_rule(
     "postgresql-candidate",
     FAIL_OVER,
     "PostgreSQL has a standby that outlives the primary's node",
@@ -121,25 +121,27 @@ def _is_scripted(server: Container) -> bool:
     fix="run three servers under a failover manager",
     experiment=KILL,
 )
-def candidate(release: Subject) -> Found:
+def candidate(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release, least=1):
         pods = server.workload
         if server.words[:1] == ["sleep"]:
-            yield Wrong(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
-        if size(servers) == 1:
-            yield Wrong(f"{server} has one server", values=release.repair(pods, "three"))
+            yield Violation(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
+        if pod_count(servers) == 1:
+            yield Violation(f"{server} has one server", values=release.repair(pods, "three"))
             continue
         yield HOLDS
-        spec = at(pods.operated, "spec")
-        is_spread = at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
-        if text(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
+        spec = mapping_at(pods.operated, "spec")
+        is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
+        if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
             why = f"nothing keeps the pods of {server} apart"
-            yield Wrong(why, "set `enablePodAntiAffinity: true`", release.repair(pods, "apart"))
-        if text(spec, "enablePDB") == "false" and not pods.selected_by("PodDisruptionBudget", "selector"):
-            yield Wrong(f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(pods, "budget"))
+            yield Violation(why, "set `enablePodAntiAffinity: true`", release.repair(pods, "apart"))
+        if text_at(spec, "enablePDB") == "false" and not pods.selected_by("PodDisruptionBudget", "selector"):
+            yield Violation(
+                f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(pods, "budget")
+            )
 
 
-@rule(
+@chart_rule(
     "postgresql-manager",
     FAIL_OVER,
     "A failover manager promotes a standby",
@@ -147,20 +149,20 @@ def candidate(release: Subject) -> Found:
     fix="use Patroni, CloudNativePG or repmgr",
     experiment=KILL,
 )
-def manager(release: Subject) -> Found:
+def manager(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
         everything = "\n".join(box.everything for box in server.workload.containers)
         if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
-            yield Wrong(f"repmgr's failover is manual in {server}", "set it to `automatic`")
+            yield Violation(f"repmgr's failover is manual in {server}", "set it to `automatic`")
         elif server.workload.operated or _MANAGER.search(everything):
             yield HOLDS
         elif _is_scripted(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
-            yield Unknown(f"{server} shows no failover manager that BlinkChaos knows")
+            yield Undecided(f"{server} shows no failover manager that BlinkChaos knows")
         else:
-            yield Wrong(f"there is no failover manager in {named(servers)}")
+            yield Violation(f"there is no failover manager in {names_of(servers)}")
 
 
-@rule(
+@chart_rule(
     "postgresql-quorum",
     FAIL_OVER,
     "repmgr has a majority without the primary",
@@ -168,23 +170,23 @@ def manager(release: Subject) -> Found:
     fix="run three servers, or add a witness",
     experiment=ISOLATE,
 )
-def quorum(release: Subject) -> Found:
+def quorum(release: ChartRelease) -> ChartFindings:
     for servers in release.sets("postgresql"):
-        if "repmgr" in servers[0].everything.lower() and size(servers) > 1:
-            why, values = f"{named(servers)} has only two repmgr nodes", release.repair(servers[0].workload, "three")
-            yield HOLDS if size(servers) > 2 else Wrong(why, values=values)
+        if "repmgr" in servers[0].everything.lower() and pod_count(servers) > 1:
+            why, values = f"{names_of(servers)} has only two repmgr nodes", release.repair(servers[0].workload, "three")
+            yield HOLDS if pod_count(servers) > 2 else Violation(why, values=values)
 
 
 def _waits_for(server: Container) -> int:
     """Return for how many standbys a commit waits."""
-    if cluster := at(server.workload.operated, "spec"):
-        return number(cluster, "postgresql", "synchronous", "number") or number(cluster, "maxSyncReplicas")
+    if cluster := mapping_at(server.workload.operated, "spec"):
+        return int_at(cluster, "postgresql", "synchronous", "number") or int_at(cluster, "maxSyncReplicas")
     if found := _STANDBY_NAMES.search(server.everything):
         return int(found[1]) if found[1] in "123456789" else 1
     return int(bool(re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)))
 
 
-@rule(
+@chart_rule(
     "postgresql-synchronous",
     FAIL_OVER,
     "A commit waits for a standby",
@@ -192,27 +194,27 @@ def _waits_for(server: Container) -> int:
     fix="make commits wait for one standby",
     experiment=ISOLATE,
 )
-def synchronous(release: Subject) -> Found:
+def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
         pods, values = server.workload, release.repair(server.workload, "synchronous")
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
         if _is_off(server, "synchronous_commit"):
-            yield Wrong(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
+            yield Violation(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
         elif _is_lenient(pods):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
-            yield Wrong(why, "set it to `required`", values)
+            yield Violation(why, "set it to `required`", values)
         elif _waits_for(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
             yield HOLDS
         elif is_bitnami_sync:
             why = f"`syncReplication` configures only the first start of the first primary of {server}"
-            yield Wrong(why, values=values)
+            yield Violation(why, values=values)
         elif server.unseen or (_is_scripted(server) and not re.search("(?i)patroni|spilo", server.everything)):
-            yield Unknown(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
+            yield Undecided(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
         else:
-            yield Wrong(f"{server} replicates asynchronously", values=values)
+            yield Violation(f"{server} replicates asynchronously", values=values)
 
 
-@rule(
+@chart_rule(
     "postgresql-spare-standby",
     FAIL_OVER,
     "A new primary has enough standbys for its commits",
@@ -220,18 +222,18 @@ def synchronous(release: Subject) -> Found:
     fix="add a server, or wait for fewer standbys",
     experiment=KILL,
 )
-def spare_standby(release: Subject) -> Found:
+def spare_standby(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
-        own = at(server.workload.operated, "spec", "postgresql", "synchronous")
+        own = mapping_at(server.workload.operated, "spec", "postgresql", "synchronous")
         is_required = own and not _is_lenient(server.workload)
         is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
         if (needed := _waits_for(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
-            why = f"a commit in {server} waits for {needed} of {size(servers) - 1} standbys"
+            why = f"a commit in {server} waits for {needed} of {pod_count(servers) - 1} standbys"
             values = release.repair(server.workload, "synchronous" if own else "three")
-            yield HOLDS if needed <= size(servers) - 2 else Wrong(why, values=values)
+            yield HOLDS if needed <= pod_count(servers) - 2 else Violation(why, values=values)
 
 
-@rule(
+@chart_rule(
     "postgresql-fencing",
     FAIL_OVER,
     "repmgr stops a primary that has lost its standbys",
@@ -239,16 +241,16 @@ def spare_standby(release: Subject) -> Found:
     fix="turn on the fencing of the old primary",
     experiment=ISOLATE,
 )
-def fencing(release: Subject) -> Found:
+def fencing(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
         if server.variable("REPMGR_PARTNER_NODES"):
             yield Unexamined(f"whether an old primary of {server} leads again, which no value of that chart prevents")
             if server.variable("REPMGR_FENCE_OLD_PRIMARY") not in ("yes", "true"):
                 values = release.repair(server.workload, "fencing")
-                yield Wrong(f"{server} does not fence an old primary", values=values)
+                yield Violation(f"{server} does not fence an old primary", values=values)
 
 
-@rule(
+@chart_rule(
     "postgresql-persistence",
     FAIL_OVER,
     "PostgreSQL's data outlives its pod and its node",
@@ -256,17 +258,17 @@ def fencing(release: Subject) -> Found:
     fix="put the data on a volume claim",
     experiment="postgresql-all-kill",
 )
-def persistence(release: Subject) -> Found:
+def persistence(release: ChartRelease) -> ChartFindings:
     for server in (box for _, servers in _clusters(release, least=1) for box in servers):
         pods = server.workload
         yield HOLDS
         if not (pods.operated or server.keeps()):
-            yield Wrong(f"the data of {server} is on no volume claim", values=release.repair(pods, "persistence"))
+            yield Violation(f"the data of {server} is on no volume claim", values=release.repair(pods, "persistence"))
         if _is_off(server, "fsync"):
-            yield Wrong(f"`fsync` is off in {server}", "set it to `on`", release.repair(pods, "fsync"))
+            yield Violation(f"`fsync` is off in {server}", "set it to `on`", release.repair(pods, "fsync"))
 
 
-@rule(
+@chart_rule(
     "postgresql-service",
     FAIL_OVER,
     "The clients' address follows PostgreSQL's primary",
@@ -274,7 +276,7 @@ def persistence(release: Subject) -> Found:
     fix="connect through the pooler, or through the Service for the primary",
     experiment=KILL,
 )
-def service(release: Subject) -> Found:
+def service(release: ChartRelease) -> ChartFindings:
     for pods, wrong in misdirected(release, "postgresql", ""):
         chooses = any(re.search("target_session_attrs|targetServerType", box.everything) for box in pods.containers)
         only_reads = all(re.search("pg_dump|pg_basebackup", box.everything) for box in pods.containers)
@@ -283,4 +285,4 @@ def service(release: Subject) -> Found:
         is_pooler = any(_POOLER.fullmatch(box.image) for box in pods.containers)
         if is_pooler and all(box.is_in_front for box in pods.containers) and not pods.is_job:
             why = f"{pods} has one pod, and all clients of that pooler depend on it"
-            yield Wrong(why, "run two poolers", release.repair(pods, "poolers")) if pods.replicas == 1 else HOLDS
+            yield Violation(why, "run two poolers", release.repair(pods, "poolers")) if pods.replicas == 1 else HOLDS

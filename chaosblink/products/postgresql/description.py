@@ -27,7 +27,18 @@ from chaosblink.components.entry import (
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
+from chaosblink.components.signs import (
+    COMPONENT,
+    INSTANCE,
+    NAME,
+    ContainerFacts,
+    Door,
+    Guess,
+    Installer,
+    Members,
+    Signs,
+    Told,
+)
 from chaosblink.instances import PlatformError, Service
 from chaosblink.system.environment import CALLERS
 
@@ -65,11 +76,11 @@ _OTHER_TIMEOUTS = {
     "socket_timeout": ("tcp_user_timeout", 1000),
 }
 """The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
-_REVOKED = "sslcrl"
-_SERVERS_NAMES = "CHAOSBLINK_POSTGRESQL_NAMES"
+CRL = "sslcrl"
+NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
 """Environment variable: the service's setting `_NAMES`."""
 _TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
-_PROTECTIONS = {
+PROTECTIONS = {
     "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
     "require_auth": Setting("methods, as in scram-sha-256", r"!?[\w-]+(,!?[\w-]+)*", in_cluster=False),
     "sslcertmode": Setting("disable, allow or require", "disable|allow|require", in_cluster=False),
@@ -77,15 +88,15 @@ _PROTECTIONS = {
     **dict.fromkeys(("ssl_min_protocol_version", "ssl_max_protocol_version"), _TLS_VERSION),
 }
 """Besides `sslmode`, the parameters of libpq that can keep a password from a server."""
-_SECURITY = ("sslmode", "sslrootcert", _REVOKED, *CLIENT_CERTIFICATE, *_PROTECTIONS)
+SECURITY_PARAMETERS = ("sslmode", "sslrootcert", CRL, *CLIENT_CERTIFICATE, *PROTECTIONS)
 _UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
 """Such parameters that our clients cannot follow, each with the values that demand something."""
 _HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
 """Without these options, a login is as safe or fails."""
-_DEMANDS_TLS = ("require", "verify-ca", "verify-full")
+TLS_MODES = ("require", "verify-ca", "verify-full")
 _USUAL_CA = "~/.postgresql/root.crt"
 LIBPQ_SETTINGS = {
-    **_PROTECTIONS,
+    **PROTECTIONS,
     "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
     "target_session_attrs": Setting("read-write, primary or any", "read-write|primary|any", in_cluster=False),
     **TIMEOUTS,
@@ -136,7 +147,7 @@ class PostgresqlEntry(Entry):
     _usual_budget, _counts_connections = 50, True
     needs_account = True
     account = ("username", "password", "dbname")
-    optional_account = (CA, _REVOKED, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
+    optional_account = (CA, CRL, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
     schemes: ClassVar = {"postgresql": 5432, "postgres": 5432}
     endpoint_may_be_a_list = True
 
@@ -155,7 +166,7 @@ class PostgresqlEntry(Entry):
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
             if re.fullmatch(_SECONDS.pattern, options.get(name, "")):
                 said[closest] = str(int(options[name]) * factor)
-        own = _in_libpqs_words(options)
+        own = as_libpq_parameters(options)
         whole = _with_callers(own)
         if not url._has_port and (port := whole.get("port")) and {port} != {str(each) for _, each in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
@@ -176,7 +187,7 @@ class PostgresqlEntry(Entry):
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:
         """Pass on the names that the servers' certificates may have."""
-        return {_SERVERS_NAMES: service.value(_NAMES)} if service.has(_NAMES) else {}
+        return {NAMES_VARIABLE: service.value(_NAMES)} if service.has(_NAMES) else {}
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
@@ -188,17 +199,17 @@ class PostgresqlEntry(Entry):
         return settings | {"tables": TABLES, "sslmode": mode}, secrets
 
 
-def _in_libpqs_words(options: Mapping[str, str]) -> Values:
+def as_libpq_parameters(options: Mapping[str, str]) -> Values:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
     pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
     own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
-    _refuse_unknown_security(own, (*_SECURITY, *_UNSUPPORTED, *_HARMLESS))
+    _refuse_unknown_security(own, (*SECURITY_PARAMETERS, *_UNSUPPORTED, *_HARMLESS))
     meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
     found = {name: value for each in (*meanings, own) for name, value in each.items()}
     if own.get("sslmode", "prefer") not in SSLMODES:
         raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
     # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
-    yields = own.get("sslmode") in _DEMANDS_TLS
+    yields = own.get("sslmode") in TLS_MODES
     others = (OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (yields and pair == ("ssl", "true")))
     if modes := [each["sslmode"] for each in (*others, own) if "sslmode" in each]:
         found["sslmode"] = max(modes, key=SSLMODES.index)
@@ -209,8 +220,8 @@ def _with_callers(own: Values) -> Values:
     """Return these parameters of libpq with what it takes from the caller's variables and service file."""
     if "service" not in own and not any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS):
         return own
-    found = _callers_settings.resolved({name: own[name] for name in ("service", *_SECURITY) if name in own})
-    unused = () if found.get("sslmode") in _DEMANDS_TLS else ("sslrootcert", _REVOKED, *CLIENT_CERTIFICATE)
+    found = _callers_settings.resolved({name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own})
+    unused = () if found.get("sslmode") in TLS_MODES else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
     return {name: value for name, value in found.items() if name not in unused} | own
 
 
@@ -219,8 +230,10 @@ def _protections(parameters: Values) -> Values:
     for name in (name for name, demand in _UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
         step = "remove it from the URL, the service file and the PG* variables"
         raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
-    found = {CA if name == "sslrootcert" else name: parameters[name] for name in _SECURITY if parameters.get(name)}
-    if found.get("sslmode") not in _DEMANDS_TLS:
+    found = {
+        CA if name == "sslrootcert" else name: parameters[name] for name in SECURITY_PARAMETERS if parameters.get(name)
+    }
+    if found.get("sslmode") not in TLS_MODES:
         found.pop("sslmode", None)
     elif CA not in found and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
         found[CA] = usual
@@ -247,14 +260,14 @@ CRUNCHY = "postgres-operator.crunchydata.com/"
 PATRONI_WAITS_S = 30
 """Patroni's default `ttl`: the leader's key must expire before another server takes over."""
 PRODUCTS = (
-    Product(
+    Installer(
         "CloudNativePG",
         "cnpg.io/podRole=instance",
         ("cnpg.io/cluster",),
         ("cnpg.io/podRole",),
         secrets=("{name}-app", "{name}-superuser"),
     ),
-    Product(
+    Installer(
         "Zalando's operator",
         "application=spilo,cluster-name",
         ("cluster-name",),
@@ -264,7 +277,7 @@ PRODUCTS = (
         advice="the superuser; you may name an application's Secret and its dbname instead",
         waits_s=PATRONI_WAITS_S,
     ),
-    Product(
+    Installer(
         "Spilo",
         "",
         (),
@@ -272,7 +285,7 @@ PRODUCTS = (
         waits_s=PATRONI_WAITS_S,
         pattern="(?m)^spilo",
     ),
-    Product(
+    Installer(
         "Patroni",
         "application=patroni,cluster-name",
         ("cluster-name",),
@@ -282,7 +295,7 @@ PRODUCTS = (
         waits_s=PATRONI_WAITS_S,
         pattern="(?i)patroni",
     ),
-    Product(
+    Installer(
         "Crunchy's operator",
         f"{CRUNCHY}cluster,{CRUNCHY}instance",
         (f"{CRUNCHY}cluster",),
@@ -290,8 +303,8 @@ PRODUCTS = (
         secrets=("{name}-pguser-{name}", "{name}-pguser-*"),
         waits_s=PATRONI_WAITS_S,
     ),
-    Product("pg_auto_failover", "", (), waits_s=20, pattern="pg_autoctl"),
-    Product("Bitnami's postgresql-ha", f"{NAME}=postgresql-ha,role!=witness", (INSTANCE, NAME), (COMPONENT, "role")),
+    Installer("pg_auto_failover", "", (), waits_s=20, pattern="pg_autoctl"),
+    Installer("Bitnami's postgresql-ha", f"{NAME}=postgresql-ha,role!=witness", (INSTANCE, NAME), (COMPONENT, "role")),
 )
 
 
@@ -304,7 +317,7 @@ class PostgresqlSigns(Signs):
     def members(self, servers: Server) -> Members:
         return survey.members(servers)
 
-    def settings(self, seen: Seen) -> dict[str, Guess]:
+    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
         """Complete an account of which the password is known."""
         missing = [name for name in ("username", "dbname") if "password" in seen.held and name not in seen.held]
         return {
@@ -336,7 +349,7 @@ SIGNS = PostgresqlSigns(
 )
 
 
-STANDBYS = "synchronous_standby_names"
+SYNC_STANDBY_NAMES = "synchronous_standby_names"
 MANAGED_BY, PATRONI = "managed by", "Patroni"
 """The entry in the store's settings if Patroni runs the servers."""
 PATRONI_SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name ~ '^Patroni'"
@@ -367,9 +380,9 @@ class PostgresqlAdvice(Advice):
             )
         if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
             return
-        name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
+        name = SYNC_STANDBY_NAMES if settings.get(SYNC_STANDBY_NAMES) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
-        is_patronis = name == STANDBYS and settings.get(MANAGED_BY) == PATRONI
+        is_patronis = name == SYNC_STANDBY_NAMES and settings.get(MANAGED_BY) == PATRONI
         what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
         yield _Likely(
             cause, f"Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."

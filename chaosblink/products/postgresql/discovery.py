@@ -33,16 +33,17 @@ from chaosblink.discovery.members import (
 )
 from chaosblink.instances import Instance, PlatformError, authority, one_line
 from chaosblink.products.postgresql import callers_settings, libpq
+from chaosblink.products.postgresql.budget import LOGIN_REFUSED
 from chaosblink.products.postgresql.description import (
-    _PROTECTIONS,
-    _REVOKED,
-    _SECURITY,
     CLIENT_CERTIFICATE,
+    CRL,
     PATRONI,
+    PROTECTIONS,
+    SECURITY_PARAMETERS,
     PostgresqlEntry,
-    _in_libpqs_words,
+    as_libpq_parameters,
 )
-from chaosblink.products.postgresql.readings import BEGIN, _reading
+from chaosblink.products.postgresql.readings import BEGIN, read_only_transaction
 from chaosblink.products.postgresql.server import IDENTITY, Postgresql
 from chaosblink.products.postgresql.survey import STANDBYS
 from chaosblink.system.environment import CALLERS
@@ -77,12 +78,12 @@ class _Login:
     def __init__(self, url: Url, user: str = "") -> None:
         """`user` takes the place of the caller's own name."""
         try:
-            own = _in_libpqs_words(url.options)
+            own = as_libpq_parameters(url.options)
             usual = callers_settings.resolved(
-                {key: own[key] for key in ("service", "passfile", *_SECURITY) if key in own}
+                {key: own[key] for key in ("service", "passfile", *SECURITY_PARAMETERS) if key in own}
             )
             user = url.username or usual.get("user") or user or getpass.getuser()
-            options = {key: usual[key] for key in _SECURITY if key in usual} | own
+            options = {key: usual[key] for key in SECURITY_PARAMETERS if key in usual} | own
             path = url.path or usual.get("dbname", "")
             self._said = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
         except ValueError as error:
@@ -104,8 +105,8 @@ class _Login:
         said = self._said
         options = libpq.parameters(host, port, said["username"], database or said["dbname"], self.password)
         options |= libpq.secured(self._mode, said.get(CA, "")) | {"passfile": self._passfile}
-        options |= {key: said[key] for key in (*CLIENT_CERTIFICATE, _REVOKED, *_PROTECTIONS) if key in said}
-        with closing(libpq._connect_first(options, [] if host in self._given else self._given)) as link:
+        options |= {key: said[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in said}
+        with closing(libpq.connect_to_first_host(options, [] if host in self._given else self._given)) as link:
             self.password = link.info.password or ""
             link.execute(BEGIN)
             yield link
@@ -176,7 +177,7 @@ def clusters(url: Url) -> list[Cluster]:
 
 def cluster_id(servers: Postgresql, instance: Instance) -> str:
     """Return the system identifier."""
-    with _reading(servers, instance, servers._account()) as link:
+    with read_only_transaction(servers, instance, servers.credentials()) as link:
         return _system(link)
 
 
@@ -207,7 +208,7 @@ def _first_seen(login: _Login, url: Url) -> _Seen:
         try:
             return _seen(login, Member("", host, port))
         except psycopg.OperationalError as error:
-            if libpq._REFUSED in str(error):
+            if LOGIN_REFUSED in str(error):
                 raise PlatformError(f"{one_line(error)}; {step}") from None
             raise
 

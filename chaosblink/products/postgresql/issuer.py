@@ -38,7 +38,7 @@ def narrowed(ca_file: str, host: str, port: int) -> str:
     return str(only)
 
 
-def _certified_name(ca_file: str, host: str, port: int, names: Sequence[str]) -> str:
+def certified_name(ca_file: str, host: str, port: int, names: Sequence[str]) -> str:
     """Return the first of these names that a server's certificate has; empty if it has none, or is silent."""
     with suppress(OSError), _handshake(ca_file, host, port) as secured:
         return _certified(secured.getpeercert(), names)

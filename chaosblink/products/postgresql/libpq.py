@@ -20,9 +20,9 @@ from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
 from chaosblink.platforms.file import rotation
-from chaosblink.products.postgresql.budget import _REFUSED, Budgets, _each_host
-from chaosblink.products.postgresql.description import _PROTECTIONS, _REVOKED, _SERVERS_NAMES, CLIENT_CERTIFICATE
-from chaosblink.products.postgresql.issuer import _certified_name
+from chaosblink.products.postgresql.budget import LOGIN_REFUSED, Budgets, split_by_host
+from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE, CRL, NAMES_VARIABLE, PROTECTIONS
+from chaosblink.products.postgresql.issuer import certified_name
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql.server import Sql
@@ -36,7 +36,7 @@ REFUSALS = (
 )
 """How a hardened server or a managed service refuses a function or a view. Aurora uses the second and the last."""
 
-_SERVERS_WORDS = re.compile(r"failed: [^:\n]{1,30}:  (.+)")
+SERVER_MESSAGE = re.compile(r"failed: [^:\n]{1,30}:  (.+)")
 """libpq puts two spaces after a message's severity, which `lc_messages` translates too."""
 _ENGLISH = re.compile("authentication failed|too many|does not exist|is not |denied|no such")
 
@@ -49,7 +49,7 @@ _inside = 0
 _certified: dict[tuple[str, str], str] = {}
 """By address and port, the name that a server's certificate had last."""
 _OTHER_NAME = "does not match host name"
-_ENDED = re.compile(f'{_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
+_ENDED = re.compile(f'{LOGIN_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
 
 
 def for_libpq() -> dict[str, str]:
@@ -92,8 +92,8 @@ def _of_service(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
     attributes = service.value("target_session_attrs", "read-write" if service.has(LISTED) else "")
     found = {"options": service.value("options"), "target_session_attrs": attributes}
-    found |= {name: service.value(name) for name in _PROTECTIONS}
-    found |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, _REVOKED)}
+    found |= {name: service.value(name) for name in PROTECTIONS}
+    found |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
     return {name: value for name, value in found.items() if value}
 
 
@@ -108,7 +108,7 @@ def for_service(service: Service, address: str, port: int) -> dict[str, str]:
     return _towards(own, (address, port) == (service.address, service.port))
 
 
-def _located(options: dict[str, Any]) -> dict[str, Any]:
+def with_addresses(options: dict[str, Any]) -> dict[str, Any]:
     """Add the latest addresses of the hosts' names, so that psycopg asks no name server."""
     hosts = str(options.get("host", "")).split(",")
     if "hostaddr" in options or all(not host or host.startswith("/") or names.is_address(host) for host in hosts):
@@ -143,7 +143,7 @@ def own_settings() -> Iterator[None]:
 
 
 @contextmanager
-def _in_any_language(options: dict[str, Any]) -> Iterator[None]:
+def translate_login_refusal(options: dict[str, Any]) -> Iterator[None]:
     """Say in English that a server has refused the account. libpq gives no SQLSTATE for a failed login.
 
     In every language, such a refusal follows the password and names the user.
@@ -151,7 +151,7 @@ def _in_any_language(options: dict[str, Any]) -> Iterator[None]:
     try:
         yield
     except psycopg.OperationalError as error:
-        said = _SERVERS_WORDS.search(str(error))
+        said = SERVER_MESSAGE.search(str(error))
         is_foreign = said and str(options.get("user")) in said[1] and not _ENGLISH.search(said[1])
         if is_foreign and error.pgconn and error.pgconn.used_password:
             error.args = (f"password authentication failed: {error}",)
@@ -163,16 +163,18 @@ def connect(**options: Any) -> psycopg.Connection[Any]:
 
     No statement is prepared, and a refused password is not tried on the next host.
     """
-    return _connect_first(options, _servers_names())
+    return connect_to_first_host(options, _servers_names())
 
 
-def _connect_first(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
-    *earlier, last = _each_host(located) if "," in str((located := _located(options)).get("host")) else [located]
+def connect_to_first_host(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
+    *earlier, last = (
+        split_by_host(located) if "," in str((located := with_addresses(options)).get("host")) else [located]
+    )
     for one in earlier:
         try:
             return _connect(one, permitted)
         except psycopg.OperationalError as error:
-            if _REFUSED in str(error):
+            if LOGIN_REFUSED in str(error):
                 raise
     return _connect(last, permitted)
 
@@ -183,7 +185,11 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
     address = options.get("hostaddr") or options.get("host", ""), int(options.get("port") or 0)
 
     def attempt() -> psycopg.Connection[Any]:
-        with passwords.login(*account, address, psycopg.OperationalError), own_settings(), _in_any_language(options):
+        with (
+            passwords.login(*account, address, psycopg.OperationalError),
+            own_settings(),
+            translate_login_refusal(options),
+        ):
             return psycopg.connect(**_complete(options, permitted), autocommit=True, prepare_threshold=None)
 
     try:
@@ -199,7 +205,7 @@ async def connect_async(**options: Any) -> Connection:
     permitted = _servers_names()
 
     async def attempt() -> Connection:
-        with own_settings(), _in_any_language(options):
+        with own_settings(), translate_login_refusal(options):
             complete = _complete(options, permitted)
             return await psycopg.AsyncConnection.connect(**complete, autocommit=True, prepare_threshold=None)
 
@@ -212,14 +218,14 @@ async def connect_async(**options: Any) -> Connection:
 
 
 def _servers_names() -> list[str]:
-    return [name for name in os.environ.get(_SERVERS_NAMES, "").split(",") if name]
+    return [name for name in os.environ.get(NAMES_VARIABLE, "").split(",") if name]
 
 
 def _complete(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
     """Return all parameters for libpq, with the name that it shall demand of a server at an address."""
     name = _certified.get((str(options.get("host")), str(options.get("port"))))
     named = {"host": name, "hostaddr": options["host"]} if name in permitted else {}
-    return for_libpq() | _located(options) | named
+    return for_libpq() | with_addresses(options) | named
 
 
 def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
@@ -227,11 +233,11 @@ def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
     host, port = str(options.get("host")), str(options.get("port"))
     if not (permitted and names.is_address(host) and port.isdecimal()):
         return False
-    _certified[host, port] = _certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
+    _certified[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
     return bool(_certified[host, port])
 
 
-def _renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
+def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
     """Put a newer account into the options if this error has refused the old one. Return whether there is one."""
     if not _ENDED.search(str(error)):
         return False
@@ -241,7 +247,7 @@ def _renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], 
     return any(newer.values())
 
 
-def _account_of(service: Service) -> tuple[str, str, str]:
+def account_of(service: Service) -> tuple[str, str, str]:
     """Return the current user, database and password. The user is renewed first, so it is read last."""
     password = service.value("password")
     user = rotation.user(service.files.get("password", "")) or service.value("username")
@@ -288,10 +294,10 @@ class PostgresqlRoute(Route):
 
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
-        user, password = self._account()
+        user, password = self.credentials()
         return parameters(address, port, user, self.database, password) | self.own(address, port)
 
-    def _account(self) -> tuple[str, str]:
+    def credentials(self) -> tuple[str, str]:
         """Return the current user and password. The user is renewed first, so it is read last."""
         password = secret(self.password_file)
         return rotation.user(self.password_file) or self.user, password
@@ -331,7 +337,7 @@ class SqlLink(Link):
         self._query, self._otherwise = question.query, question.otherwise
         names.prepare(*(host for host, _ in entrances(instance.address)))
         if service := known.services.get(instance.component):
-            account = _account_of(service)
+            account = account_of(service)
             own = for_service(service, instance.address, instance.port)
         else:
             account, own = ("chaos", "chaos", known.secret("chaos-password")), {}
@@ -373,9 +379,9 @@ class SqlLink(Link):
 
     async def _log_in(self) -> Connection:
         try:
-            self._link = await self._budgets.connect(connect_async, _located(self._parameters))
+            self._link = await self._budgets.connect(connect_async, with_addresses(self._parameters))
         except psycopg.OperationalError as error:
-            if not _renew_account(self._parameters, self._password_file, self._parameters, error):
+            if not renew_account(self._parameters, self._password_file, self._parameters, error):
                 raise
             return await self._log_in()
         return self._link

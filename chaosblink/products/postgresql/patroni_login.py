@@ -10,14 +10,14 @@ from chaosblink.components.entry import _NAMES
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import _certified
 from chaosblink.instances import Service
-from chaosblink.products.postgresql.description import _DEMANDS_TLS
+from chaosblink.products.postgresql.description import TLS_MODES
 
 
 def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
     """Return httpx's extensions for a request with the login; NotChecked if it must not be sent."""
     listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
     schemes, mode = {each.scheme for each in listed}, service.value("sslmode")
-    if api.scheme == "http" and "http" not in schemes and (schemes or mode in _DEMANDS_TLS):
+    if api.scheme == "http" and "http" not in schemes and (schemes or mode in TLS_MODES):
         raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
     if not service.has(_NAMES) or not ("https" in schemes or mode == "verify-full"):
         return {}

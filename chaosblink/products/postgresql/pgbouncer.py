@@ -41,7 +41,7 @@ def is_tied_to_primary(servers: Servers) -> bool:
 
 def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
     """Return None unless PgBouncer answers at the address itself. A proxy in front of it may choose among several."""
-    place, (user, database, password) = (servers.service.address, servers.service.port), servers._account()
+    place, (user, database, password) = (servers.service.address, servers.service.port), servers.credentials()
     options = libpq.parameters(*place, user, database, password) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
         pid, is_beside = link.execute(_SESSION).fetchall()[0]

@@ -118,7 +118,7 @@ class State:
 
 
 @contextmanager
-def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
+def read_only_transaction(servers: Postgresql, server: Instance, account: tuple[str, str, str]) -> Iterator[Connection]:
     place = server.address, server.port
     options = libpq.parameters(*place, *account) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
@@ -127,7 +127,7 @@ def _reading(servers: Postgresql, server: Instance, account: tuple[str, str, str
         link.execute("ROLLBACK")
 
 
-def _rows(link: Connection, query: str, *values: object) -> list[Row]:
+def query_rows(link: Connection, query: str, *values: object) -> list[Row]:
     try:
         return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
     except libpq.REFUSALS as error:
@@ -135,34 +135,34 @@ def _rows(link: Connection, query: str, *values: object) -> list[Row]:
         raise NotChecked(one_line(error), ADMINISTRATOR) from None
 
 
-def _strongest(servers: Postgresql) -> tuple[str, str, str]:
-    return servers._account(administrator=servers._has_administrator)
+def strongest_account(servers: Postgresql) -> tuple[str, str, str]:
+    return servers.credentials(administrator=servers.has_administrator)
 
 
 def state(servers: Postgresql, server: Instance) -> State:
     """Return a server's state, as the administrator sees it if there is one."""
-    account, answers = _strongest(servers), {}
-    with _reading(servers, server, account) as link:
+    account, answers = strongest_account(servers), {}
+    with read_only_transaction(servers, server, account) as link:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
-        denied = set(functions) - {row["name"] for row in _rows(link, ALLOWED, functions)}
+        denied = set(functions) - {row["name"] for row in query_rows(link, ALLOWED, functions)}
         denied |= set(_OF_FAILOVER if servers.service.has(ENDPOINT) else ())
         for source in (each for each in QUERIES if each not in denied):
             with suppress(NotChecked):
-                answers[source] = _rows(link, QUERIES[source])
-        [own] = _rows(link, _OWN)
+                answers[source] = query_rows(link, QUERIES[source])
+        [own] = query_rows(link, _OWN)
         return State(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
 
 
 def application(servers: Postgresql, server: Instance) -> Row:
     """Return what depends on the application's role and database."""
-    with _reading(servers, server, servers._account()) as link:
-        return _rows(link, APPLICATION)[0]
+    with read_only_transaction(servers, server, servers.credentials()) as link:
+        return query_rows(link, APPLICATION)[0]
 
 
 def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
     """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
     place, reached = (servers.service.address, servers.service.port), []
-    options = libpq.parameters(*place, *servers._account()) | libpq.for_service(servers.service, *place)
+    options = libpq.parameters(*place, *servers.credentials()) | libpq.for_service(servers.service, *place)
     try:
         for _ in range(2):
             with closing(libpq.connect(**options)) as link:

@@ -24,12 +24,12 @@ from chaosblink.components.rules import (
 )
 from chaosblink.conformance.members_rule import members_rule
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import rules as _failover
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.failover.takeover import LIMITS, Manager, is_caught_up, network_of
 from chaosblink.products.postgresql.readings import HBA, HBA_IS_NEWER, IN_TURN, RELOAD, STUCK_S, Row, application, state
-from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
+from chaosblink.products.postgresql.server import Postgresql, why_asynchronous
 
 manager, _quorum = _failover.manager, _failover.quorum
 _members = members_rule("postgresql", "PostgreSQL", _failover.KILL, _failover.members)
@@ -71,14 +71,14 @@ def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:
         raise NotApplicable
     settings, found = servers.read(application, servers.leader), _failover.manager_of(servers)
-    if name := _why_asynchronous(settings):
-        if name == STANDBYS and servers.is_endpoint and not found.name:
+    if name := why_asynchronous(settings):
+        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not found.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
         yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
     elif not servers.is_endpoint:
         others = [row for row in _confirming(found, "potential") if not row["is_standby"]]
-        if len(others) >= StandbyNames.of(settings[STANDBYS]).needed:
+        if len(others) >= StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
             yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
@@ -91,10 +91,12 @@ def _confirming(found: Manager, *also: str) -> list[Row]:
 def _to_waiting_commits(found: Manager, settings: Row) -> str:
     """Return the fix for this state; empty, and so without a command, if the standbys cannot be examined."""
     with suppress(NotChecked, ConnectionError):
-        if _why_asynchronous(settings) != "synchronous_commit":
+        if why_asynchronous(settings) != "synchronous_commit":
             return found.servers.if_healthy(found.to_synchronous())
-        if sum(map(is_caught_up, _confirming(found))) < StandbyNames.of(settings[STANDBYS]).needed:
-            return f"first see that the standbys in {STANDBYS} keep up, or commits that wait for them would hang"
+        if sum(map(is_caught_up, _confirming(found))) < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
+            return (
+                f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
+            )
         account = f"{settings['role']} IN DATABASE {settings['database']}"
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"

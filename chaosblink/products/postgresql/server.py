@@ -16,7 +16,7 @@ from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
 from chaosblink.judgement.size import Size
-from chaosblink.products.postgresql.description import ADVICE, SIGNS, STANDBYS, PoolerEntry, PostgresqlEntry
+from chaosblink.products.postgresql.description import ADVICE, SIGNS, SYNC_STANDBY_NAMES, PoolerEntry, PostgresqlEntry
 from chaosblink.products.postgresql.disk import PostgresqlDisk
 
 if TYPE_CHECKING:
@@ -140,10 +140,10 @@ class Postgresql(Server):
 
     def healthy(self, instance: Instance) -> bool:
         """With an administrator, a standby must also receive a primary's log and replay it."""
-        return not self._trouble(instance) if self._has_administrator else super().healthy(instance)
+        return not self._trouble(instance) if self.has_administrator else super().healthy(instance)
 
     @property
-    def _has_administrator(self) -> bool:
+    def has_administrator(self) -> bool:
         return self.service.has("admin_password")
 
     def _trouble(self, instance: Instance) -> str:
@@ -171,7 +171,7 @@ class Postgresql(Server):
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
         """With an administrator, also ask each standby whether it streams and replays."""
-        if not self._has_administrator:
+        if not self.has_administrator:
             return super().replication(led)
         [(primary, standbys)] = led.items()
         is_synchronous = self.service.value("standbys") == "synchronous"
@@ -209,7 +209,7 @@ class Postgresql(Server):
 
     def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
         """A connection with the application's account, through the service or to one server."""
-        return self._connect(instance, *self._account())
+        return self._connect(instance, *self.credentials())
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
@@ -228,7 +228,7 @@ class Postgresql(Server):
         A killed primary's port refuses immediately, so the attempts need no connection timeout. Source: repmgr,
         "repmgrd configuration".
         """
-        if not self._has_administrator:
+        if not self.has_administrator:
             return super().bound()
         settings = [self._failover_settings(instance) for instance in self.instances()]
         live = {name: max(each[name] for each in settings) for name in settings[0]}
@@ -246,7 +246,7 @@ class Postgresql(Server):
         """Return those of Patroni or repmgr, and that of PgPool."""
         from chaosblink.products.postgresql import waits  # imports client libraries
 
-        connect = self.administrator if self._has_administrator else self.client
+        connect = self.administrator if self.has_administrator else self.client
         return waits.of_standby(self._target, connect) + self._waits_of_service()
 
     def _waits_of_service(self) -> list[Wait]:
@@ -273,9 +273,9 @@ class Postgresql(Server):
 
     def administrator(self, instance: Instance) -> psycopg.Connection[Any]:
         """Return an administrator's connection to one server, which is used only for reading."""
-        return self._connect(instance, *self._account(administrator=True))
+        return self._connect(instance, *self.credentials(administrator=True))
 
-    def _account(self, administrator: bool = False) -> tuple[str, str, str]:
+    def credentials(self, administrator: bool = False) -> tuple[str, str, str]:
         """Return the user, the database and the password."""
         value = self.service.value
         if administrator:
@@ -284,7 +284,7 @@ class Postgresql(Server):
                 value("admin_dbname") or value("dbname"),
                 value("admin_password"),
             )
-        return libpq._account_of(self.service)
+        return libpq.account_of(self.service)
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
@@ -295,10 +295,10 @@ class Postgresql(Server):
         return libpq.connect(**parameters, options=options.strip())
 
 
-def _why_asynchronous(settings: Mapping[str, str]) -> str:
+def why_asynchronous(settings: Mapping[str, str]) -> str:
     """Return the setting that lets a commit end before a standby has it; empty if commits wait."""
-    if not settings[STANDBYS].strip():
-        return STANDBYS
+    if not settings[SYNC_STANDBY_NAMES].strip():
+        return SYNC_STANDBY_NAMES
     return "synchronous_commit" if settings["synchronous_commit"] in ("off", "local") else ""
 
 

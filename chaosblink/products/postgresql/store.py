@@ -131,7 +131,7 @@ class Postgresql(Store):
         with suppress(*REFUSALS):
             if self._ask(leader, PATRONI_SESSIONS)[0]:
                 found[MANAGED_BY] = PATRONI
-        waits = not postgresql._why_asynchronous(found)
+        waits = not postgresql.why_asynchronous(found)
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:

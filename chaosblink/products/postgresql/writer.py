@@ -25,14 +25,14 @@ from chaosblink.instances import ENDPOINT, Service, entrances
 from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
 from chaosblink.products.postgresql.libpq import (
-    _SERVERS_WORDS,
+    SERVER_MESSAGE,
     Connection,
     PostgresqlRoute,
-    _located,
-    _renew_account,
     connect_async,
     cut,
     parameters,
+    renew_account,
+    with_addresses,
 )
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
@@ -96,7 +96,7 @@ def _own_words(error: BaseException) -> str:
     """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
     if isinstance(error, psycopg.Error) and error.sqlstate:
         return error.diag.message_primary or ""
-    found = _SERVERS_WORDS.search(str(error))
+    found = SERVER_MESSAGE.search(str(error))
     return found[1] if found else ""
 
 
@@ -232,9 +232,9 @@ class PostgresqlPath:
     async def _dial(self, **place: object) -> Connection:
         options, every_ca = self._options | place, self._route.ca_file
         try:
-            return await self._budgets.connect(connect_async, _located(options))
+            return await self._budgets.connect(connect_async, with_addresses(options))
         except psycopg.OperationalError as error:
-            if _renew_account(self._options, self._route.password_file, options, error):
+            if renew_account(self._options, self._route.password_file, options, error):
                 return await self._dial(**place)
             if not every_ca or options["sslrootcert"] == every_ca or "certificate verify failed" not in str(error):
                 raise

@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA, UNVERIFIED, _certified
-from chaosblink.products.redis.description import _SERVERS_NAMES
+from chaosblink.products.redis.description import NAMES_VARIABLE
 
 
 def checked(for_asyncio: bool = False) -> dict[str, Any]:
     """Return redis-py's argument that adds the check; none if the platform's clients need none."""
     if not (ca_file := os.environ.get(TRUSTED_CA)) or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
         return {}
-    names = [name for name in os.environ.get(_SERVERS_NAMES, "").split(",") if name]
+    names = [name for name in os.environ.get(NAMES_VARIABLE, "").split(",") if name]
     return {"redis_connect_func": partial(_log_in_async if for_asyncio else log_in, ca_file, names)}
 
 

@@ -10,15 +10,15 @@ from chaosblink.conformance.charts.failover_rules import electors_of, misdirecte
 from chaosblink.conformance.charts.release import Container, Value, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    Found,
-    Product,
-    Subject,
-    Unknown,
+    ChartFindings,
+    ChartRelease,
+    ChartSupport,
+    Undecided,
     Values,
-    Wrong,
-    named,
-    rule,
-    size,
+    Violation,
+    chart_rule,
+    names_of,
+    pod_count,
 )
 from chaosblink.report.chart_reading import FAIL_OVER
 
@@ -62,7 +62,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
 
 
-PRODUCT = Product(
+PRODUCT = ChartSupport(
     {"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
     _repairs,
     need_a_majority=("sentinel",),
@@ -78,36 +78,38 @@ def _setting(server: Container, name: str) -> str | None:
     return found[-1].strip("\"' ") if found else None
 
 
-def _hidden(server: Container) -> Unknown | None:
+def _hidden(server: Container) -> Undecided | None:
     """Say so if a server's settings come from a file or a script that the manifests lack."""
     names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.words)) and not server.readable
     source = server.unseen or ("its image" if names_a_file else "")
-    return Unknown(f"{server} gets its settings from {source}") if source else None
+    return Undecided(f"{server} gets its settings from {source}") if source else None
 
 
 def _is_cluster(server: Container) -> bool:
     return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
 
 
-def _idle(server: Container) -> Wrong | Unknown | None:
+def _idle(server: Container) -> Violation | Undecided | None:
     """Say so if no other pod can reach a server or a Sentinel."""
     if server.words[:1] == ["sleep"]:
-        return Wrong(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
+        return Violation(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
     binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
     is_tunnelled = any(re.search("tunnel|proxy|envoy", box.image) for box in server.workload.containers)
     if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
-        return _hidden(server) or Wrong(f"{server} binds only the loopback address", "add the pod's address to `bind`")
+        return _hidden(server) or Violation(
+            f"{server} binds only the loopback address", "add the pod's address to `bind`"
+        )
     return HOLDS
 
 
-def _watched(release: Subject) -> Iterator[tuple[list[Container], list[Container]]]:
+def _watched(release: ChartRelease) -> Iterator[tuple[list[Container], list[Container]]]:
     """Yield each set of servers that has a replica and Sentinels, and those Sentinels."""
     for servers in release.sets("redis"):
-        if size(servers) > 1 and (sentinels := electors_of(release, servers, "sentinel")):
+        if pod_count(servers) > 1 and (sentinels := electors_of(release, servers, "sentinel")):
             yield servers, sentinels
 
 
-@rule(
+@chart_rule(
     "redis-candidate",
     FAIL_OVER,
     "Redis has a replica, and Sentinels that promote it",
@@ -115,17 +117,17 @@ def _watched(release: Subject) -> Iterator[tuple[list[Container], list[Container
     fix="run three servers with Sentinels; if it is only a cache, turn this rule off",
     experiment=KILL,
 )
-def candidate(release: Subject) -> Found:
+def candidate(release: ChartRelease) -> ChartFindings:
     for servers in release.sets("redis"):
         values = next(filter(None, (release.repair(box.workload, "sentinels") for box in servers)), None)
         if _is_cluster(servers[0]):
-            yield Unknown(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
-        elif size(servers) == 1:
-            yield Wrong(f"{named(servers)} has one server", values=values)
-        elif size(servers) and not electors_of(release, servers, "sentinel"):
-            yield Wrong(f"no Sentinel watches {named(servers)}", values=values)
+            yield Undecided(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
+        elif pod_count(servers) == 1:
+            yield Violation(f"{names_of(servers)} has one server", values=values)
+        elif pod_count(servers) and not electors_of(release, servers, "sentinel"):
+            yield Violation(f"no Sentinel watches {names_of(servers)}", values=values)
         elif all(_setting(box, "(?:replica|slave)-priority") == "0" for box in servers):
-            yield Wrong(f"every server of {named(servers)} has `replica-priority 0`", "raise the priority")
+            yield Violation(f"every server of {names_of(servers)} has `replica-priority 0`", "raise the priority")
         else:
             yield HOLDS
     for servers, sentinels in _watched(release):
@@ -133,7 +135,7 @@ def candidate(release: Subject) -> Found:
         for server, name in ((box, name.upper()) for box in servers for name in _NEEDED.findall(box.everything)):
             if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
                 why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
-                yield _hidden(sentinels[0]) or Wrong(why, "keep that command, and deny it to clients with an ACL")
+                yield _hidden(sentinels[0]) or Violation(why, "keep that command, and deny it to clients with an ACL")
 
 
 def _quorum(sentinel: Container) -> int:
@@ -141,7 +143,7 @@ def _quorum(sentinel: Container) -> int:
     return int(found[1] or found[2]) if found else 0
 
 
-@rule(
+@chart_rule(
     "sentinel-quorum",
     FAIL_OVER,
     "The Sentinels agree on a failover in time, without one of them",
@@ -149,20 +151,20 @@ def _quorum(sentinel: Container) -> int:
     fix="run at least three Sentinels, with a majority as their quorum",
     experiment=ISOLATE,  # a kill spares the Sentinel in the master's pod
 )
-def quorum(release: Subject) -> Found:
+def quorum(release: ChartRelease) -> ChartFindings:
     for servers, sentinels in _watched(release):
         waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
         if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
             why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
-            yield Wrong(why, "lower `down-after-milliseconds`, for example to 5000")
-        count, agreed = size(sentinels), _quorum(sentinels[0])
+            yield Violation(why, "lower `down-after-milliseconds`, for example to 5000")
+        count, agreed = pod_count(sentinels), _quorum(sentinels[0])
         if count - 1 >= (needed := max(agreed, count // 2 + 1)):
             yield HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _hidden(sentinels[0])
             continue
         lost = "pod" if sentinels[0].workload is servers[0].workload else "node"
-        why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {named(sentinels)}"
+        why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {names_of(sentinels)}"
         values = release.repair(sentinels[0].workload, "sentinels")
-        yield Wrong(f"{why}, but the master's {lost} can take one with it", values=values)
+        yield Violation(f"{why}, but the master's {lost} can take one with it", values=values)
 
 
 def _password(box: Container, infix: str = "") -> Value | None:
@@ -173,7 +175,7 @@ def _password(box: Container, infix: str = "") -> Value | None:
     return next((one for name, one in box.variables.items() if re.fullmatch(pattern, name)), None)
 
 
-@rule(
+@chart_rule(
     "redis-masterauth",
     FAIL_OVER,
     "The replicas and the Sentinels have the master's password",
@@ -181,8 +183,8 @@ def _password(box: Container, infix: str = "") -> Value | None:
     fix="take all of these passwords from one Secret",
     experiment=KILL,
 )
-def masterauth(release: Subject) -> Found:
-    for servers in (one for one in release.sets("redis") if size(one) > 1):
+def masterauth(release: ChartRelease) -> ChartFindings:
+    for servers in (one for one in release.sets("redis") if pod_count(one) > 1):
         sentinels = electors_of(release, servers, "sentinel")
         for server in servers:
             yield _hidden(server)
@@ -191,29 +193,33 @@ def masterauth(release: Subject) -> Found:
             is_literal = "$" not in f"{written}{sent}"
             may_send = _hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
             if written and could_lead and not may_send:
-                yield Wrong(f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password")
+                yield Violation(
+                    f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password"
+                )
             if written and sent not in (None, "", written) and not _setting(server, "masteruser") and is_literal:
-                yield Wrong(f"`requirepass` and `masterauth` of {server} differ")
+                yield Violation(f"`requirepass` and `masterauth` of {server} differ")
             for sentinel in sentinels if written else ():
                 if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
-                    yield Wrong(f"the Sentinels of {sentinel} have no `auth-pass`", "give them the master's password")
+                    yield Violation(
+                        f"the Sentinels of {sentinel} have no `auth-pass`", "give them the master's password"
+                    )
             others = {"its `masterauth`": _password(server, "_(MASTER|PRIMARY)")}
             if sentinels:
                 others["its Sentinel"] = _password(sentinels[0], "_(MASTER|PRIMARY)") or _password(sentinels[0])
             yield from _compared(server, _password(server), others)
 
 
-def _compared(server: Container, own: Value | None, others: dict[str, Value | None]) -> Found:
+def _compared(server: Container, own: Value | None, others: dict[str, Value | None]) -> ChartFindings:
     for who, other in others.items():
         if not own or not other or own.origin == other.origin or (own.text and own.text == other.text):
             continue
         if own.text is None and other.text is None:
             yield Unexamined(f"whether {own.origin} and {other.origin} hold the same password")
         else:
-            yield Wrong(f"{server} takes its password from {own.origin}, but {who} takes {other.origin}")
+            yield Violation(f"{server} takes its password from {own.origin}, but {who} takes {other.origin}")
 
 
-@rule(
+@chart_rule(
     "redis-lone-master",
     FAIL_OVER,
     "A master without a replica stops taking writes",
@@ -221,16 +227,16 @@ def _compared(server: Container, own: Value | None, others: dict[str, Value | No
     fix="set `min-replicas-to-write 1` and `min-replicas-max-lag 2`",
     experiment=ISOLATE,
 )
-def lone_master(release: Subject) -> Found:
+def lone_master(release: ChartRelease) -> ChartFindings:
     for server in (box for servers, _ in _watched(release) for box in servers):
         if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
             values = release.repair(server.workload, "replica")
-            yield _hidden(server) or Wrong(f"{server} has no `min-replicas-to-write`", values=values)
+            yield _hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
         else:
             yield HOLDS
 
 
-@rule(
+@chart_rule(
     "redis-spare-replica",
     FAIL_OVER,
     "A new master has enough replicas to take writes",
@@ -238,15 +244,15 @@ def lone_master(release: Subject) -> Found:
     fix="add a server, or lower `min-replicas-to-write`",
     experiment=KILL,
 )
-def spare_replica(release: Subject) -> Found:
+def spare_replica(release: ChartRelease) -> ChartFindings:
     for servers, _ in _watched(release):
         if re.fullmatch("[1-9][0-9]?", needed := _setting(servers[0], _NEEDS_A_REPLICA) or ""):
-            why = f"a master of {named(servers)} needs {needed} of its {size(servers) - 1} replicas"
+            why = f"a master of {names_of(servers)} needs {needed} of its {pod_count(servers) - 1} replicas"
             values = release.repair(servers[0].workload, "replica")
-            yield HOLDS if int(needed) <= size(servers) - 2 else Wrong(why, values=values)
+            yield HOLDS if int(needed) <= pod_count(servers) - 2 else Violation(why, values=values)
 
 
-@rule(
+@chart_rule(
     "redis-persistence",
     FAIL_OVER,
     "Redis's data outlives its pod",
@@ -254,18 +260,18 @@ def spare_replica(release: Subject) -> Found:
     fix="put the data on a volume claim, with `appendonly yes`; if it is only a cache, turn this rule off",
     experiment="redis-master-restart",
 )
-def persistence(release: Subject) -> Found:
+def persistence(release: ChartRelease) -> ChartFindings:
     for server in (box for servers, _ in _watched(release) for box in servers):
         if not server.keeps():
             values = release.repair(server.workload, "volume")
-            yield Wrong(f"the data of {server} is on no volume claim", values=values)
+            yield Violation(f"the data of {server} is on no volume claim", values=values)
         elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
-            yield Wrong(f"{server} has neither `appendonly` nor `save`")
+            yield Violation(f"{server} has neither `appendonly` nor `save`")
         else:
             yield _hidden(server)
 
 
-@rule(
+@chart_rule(
     "redis-service",
     FAIL_OVER,
     "The clients' address follows Redis's master",
@@ -273,7 +279,7 @@ def persistence(release: Subject) -> Found:
     fix="make the client ask the Sentinels, or connect through a proxy that follows the master",
     experiment=KILL,
 )
-def service(release: Subject) -> Found:
+def service(release: ChartRelease) -> ChartFindings:
     is_clustered = any(map(_is_cluster, release.of_kind("redis")))
     for pods, wrong in () if is_clustered else misdirected(release, "redis", ""):
         asks = any(one.kind == "sentinel" or "sentinel" in one.scheme for one in release.addresses[pods])

@@ -13,9 +13,9 @@ import redis
 
 from chaosblink.clients.stores.store import Concern, Obstacle
 from chaosblink.history import Operation
-from chaosblink.products.redis.description import _TO_ALLOW
+from chaosblink.products.redis.description import ALLOW_COMMANDS_FIX
 
-Told = dict[str, Any]
+Fields = dict[str, Any]
 """The fields of INFO, or of a Sentinel's entry for a master."""
 
 ROOM = 4 * 2**20
@@ -24,13 +24,13 @@ CONNECTIONS = 20
 """Connections to the master that the clients may hold at once."""
 
 
-def of_server(name: str, told: Told) -> Iterator[Concern]:
+def of_server(name: str, told: Fields) -> Iterator[Concern]:
     """Yield what a server's INFO says against a run; a replica counts too, because it may lead next."""
     if told.get("cluster_enabled"):
         yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
     if "maxclients" in told and (free := told["maxclients"] - told["connected_clients"]) < CONNECTIONS:
         need = f"the clients need {CONNECTIONS} and would lock your applications out"
-        step = f"on {name}, run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {_saved(told)}"
+        step = f"on {name}, run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {how_to_save(told)}"
         yield Obstacle(
             f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )
@@ -44,7 +44,7 @@ def of_server(name: str, told: Told) -> Iterator[Concern]:
         yield Concern(f"maxmemory-policy is {policy}: if Redis fills up and evicts the scratch data, loss is unknown")
 
 
-def _saved(*servers: Told) -> str:
+def how_to_save(*servers: Fields) -> str:
     """Return the step that makes a changed setting outlast a restart."""
     files = [each.get("config_file") for each in servers]
     if not any(files):
@@ -52,14 +52,14 @@ def _saved(*servers: Told) -> str:
     return "`CONFIG REWRITE`" + ("" if all(files) else " (a server without a file needs that in its start command)")
 
 
-def of_provider(told: Told) -> Iterator[Concern]:
+def of_provider(told: Fields) -> Iterator[Concern]:
     """Yield a warning for each limit that a managed service leaves out of INFO."""
     for field, what in (("maxmemory", "free memory, and whether keys are evicted"), ("maxclients", "free connections")):
         if field not in told:
             yield Concern(f"not checked: {what} (INFO has no {field})")
 
 
-def evicts_any_key(told: Told) -> bool:
+def evicts_any_key(told: Fields) -> bool:
     """Return whether a full server also evicts keys without an expiry, as the suite's are."""
     return bool(told.get("maxmemory")) and str(told.get("maxmemory_policy")).startswith("allkeys")
 
@@ -74,7 +74,7 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
         except redis.ResponseError as error:
             said = str(error).partition(", with args beginning")[0]
             if isinstance(error, redis.exceptions.NoPermissionError):
-                yield Obstacle(f"{name} answers: {said}; {_TO_ALLOW}")
+                yield Obstacle(f"{name} answers: {said}; {ALLOW_COMMANDS_FIX}")
             elif "unknown command" in said:
                 yield Obstacle(f"{name} answers: {said}; the clients need it, so test on servers that do not rename it")
             elif "wrong number of arguments" in said:
@@ -100,7 +100,7 @@ EVICTIONS = "evictions.jsonl"
 """Samples of the servers' counters in a round's folder, because a killed master takes its counter with it."""
 
 
-def sample(folder: Path, told: Told) -> None:
+def sample(folder: Path, told: Fields) -> None:
     """Record a server's count of evicted keys, if its policy may evict the suite's."""
     if evicts_any_key(told):
         fields = {name: told[name] for name in ("run_id", "evicted_keys", "maxmemory_policy", "maxmemory_human")}

@@ -24,7 +24,18 @@ from chaosblink.components.entry import (
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
+from chaosblink.components.signs import (
+    COMPONENT,
+    INSTANCE,
+    NAME,
+    ContainerFacts,
+    Door,
+    Guess,
+    Installer,
+    Members,
+    Signs,
+    Told,
+)
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
 from chaosblink.instances import ENDPOINT, Service
 
@@ -37,7 +48,7 @@ USERNAME = Setting("a name")
 """Not taken from the account unasked: a secret that other servers share may name their user."""
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
-_SERVERS_NAMES = "CHAOSBLINK_REDIS_NAMES"
+NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
 """Environment variable: the service's setting `_NAMES`."""
 _NO = ("0", "f", "false", "n", "no")
 """The values that turn a switch in redis-py's URLs off."""
@@ -96,7 +107,7 @@ class RedisEntry(Entry):
         certificate = service.files.get("certificate", "")
         by_address = {} if service.has(ENDPOINT) and service.value(TLS) == "yes" else {BY_ADDRESS: "yes"}
         unverified = {UNVERIFIED: "yes"} if service.value(TLS) == "unverified" else {}
-        names = {_SERVERS_NAMES: service.value(_NAMES)} if service.has(_NAMES) else {}
+        names = {NAMES_VARIABLE: service.value(_NAMES)} if service.has(_NAMES) else {}
         return {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: certificate} | by_address | unverified | names
 
 
@@ -128,11 +139,11 @@ class SentinelEntry(Entry):
 
 OT = "the OT Redis operator"
 PRODUCTS = (
-    Product(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), "redis", (6379,)),
-    Product(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), "sentinel", (26379,)),
-    Product("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
-    Product("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), settings={"master": "myprimary"}),
-    Product(
+    Installer(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), "redis", (6379,)),
+    Installer(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), "sentinel", (26379,)),
+    Installer("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
+    Installer("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), settings={"master": "myprimary"}),
+    Installer(
         "redis-ha",
         "app=redis-ha,release",
         ("release", "app"),
@@ -175,7 +186,7 @@ class SentinelSigns(RedisSigns):
     def members(self, servers: Server) -> Members:
         return survey.sentinels(servers)
 
-    def settings(self, seen: Seen) -> dict[str, Guess]:
+    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
         """Take it from a variable, or else guess the usual one."""
         if "master" in seen.plain:
             return {"master": Guess(seen.plain["master"])}
@@ -213,7 +224,9 @@ SENTINEL = SentinelSigns(
 
 _FOR_COMMANDS = "`chaosblink conformance` gives the commands, if the servers' state makes them safe"
 """A report is read long after its run, so it cannot know whether a command is safe."""
-_TO_ALLOW = "allow the user INFO, RPUSH, LRANGE and DEL on chaos:* on every server, and save that in their files"
+ALLOW_COMMANDS_FIX = (
+    "allow the user INFO, RPUSH, LRANGE and DEL on chaos:* on every server, and save that in their files"
+)
 RETURNS_AS_MASTER = re.compile("-(master-restart|all-kill)$")
 """The experiments in which a killed master starts again at once."""
 
@@ -249,7 +262,7 @@ ADVICE = RedisAdvice(
     {
         "WRONGPASS|invalid username-password|NOAUTH|Authentication required": WRONG_ACCOUNT,
         "unknown command .INFO": "only INFO tells which server answers, so allow it",
-        "NOPERM|no permissions to": _TO_ALLOW,
+        "NOPERM|no permissions to": ALLOW_COMMANDS_FIX,
         "certificate has expired": "renew the server's certificate",
         "is issued for none": "name each server as its certificate does, or set tls to ca-only",
         "loading the dataset": "wait until it has loaded its data; a restart would begin that again",

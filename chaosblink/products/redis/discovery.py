@@ -17,7 +17,7 @@ from chaosblink.discovery.members import Cluster, Member, first_answer, located,
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import URL_FILES, RedisEntry
-from chaosblink.products.redis.replies import _asked
+from chaosblink.products.redis.replies import sentinel_entries
 from chaosblink.system.environment import CALLERS
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
@@ -45,7 +45,7 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
     sentinels = servers.neighbour("sentinel")
     for sentinel in answering if servers.name == sentinels.name else sentinels.instances():
         with suppress(redis.RedisError), sentinels.client(sentinel) as link:
-            masters = {each["name"]: each for each in _asked(link, "SENTINEL MASTERS")}
+            masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
             known = _known(link, masters[sentinels.service.value("master")])[servers.name]
             by_id = {each["runid"]: each for each in known if "disconnected" not in each["flags"]}
             found = {Member("", each["ip"], int(each["port"])): each.get("slave-priority") for each in by_id.values()}
@@ -55,7 +55,9 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
 
 
 def _known(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
-    replicas, others = (_asked(link, f"SENTINEL {what}", master["name"]) for what in ("REPLICAS", "SENTINELS"))
+    replicas, others = (
+        sentinel_entries(link, f"SENTINEL {what}", master["name"]) for what in ("REPLICAS", "SENTINELS")
+    )
     return {"redis": [master, *replicas], "sentinel": [each for each in others if int(each["port"])]}
 
 
@@ -86,7 +88,7 @@ def _watched(url: Url, said: Values, host: str, port: int) -> list[Cluster]:
 def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
     """Return the wanted master, or all. A number is an application's database, unless a master has that name."""
     try:
-        masters = {each["name"]: each for each in _asked(link, "SENTINEL MASTERS")}
+        masters = {each["name"]: each for each in sentinel_entries(link, "SENTINEL MASTERS")}
     except redis.exceptions.NoPermissionError:
         raise PlatformError("allow the user +sentinel|masters, +sentinel|replicas and +sentinel|sentinels") from None
     except redis.ResponseError:

@@ -8,7 +8,7 @@ from hashlib import sha256
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import Instance, authority
-from chaosblink.products.redis.check import Told
+from chaosblink.products.redis.check import Fields
 from chaosblink.products.redis.readings import (
     ABORT,
     COPYING,
@@ -27,13 +27,13 @@ _DETACHED_TIMEOUTS = 10
 """It also skips one that has been without its master for this many times `down-after-milliseconds`."""
 
 
-def is_reached(entry: Told) -> bool:
+def is_reached(entry: Fields) -> bool:
     """Return whether a Sentinel gets answers from a server or a peer."""
     is_down = {"s_down", "disconnected"} & {*entry["flags"].split(",")}
     return not is_down and bool(entry["runid"]) and int(entry["last-ok-ping-reply"]) <= _PING_MS
 
 
-def place(entry: Told) -> str:
+def place(entry: Fields) -> str:
     """Return the address at which a Sentinel looks for a server."""
     return authority(entry["ip"], entry["port"])
 
@@ -65,7 +65,7 @@ class Failover:
     """The servers of one set that answer, and the views of the Sentinels that do."""
 
     def __init__(self, servers: Servers) -> None:
-        servers._need_servers()
+        servers.need_single_servers()
         self.leader, self._servers = servers.leader.name, servers
         self.states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
@@ -83,13 +83,13 @@ class Failover:
         aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
         self._orders = (*PROMOTION, ABORT) if aborts else PROMOTION
 
-    def name_of(self, entry: Told) -> str:
+    def name_of(self, entry: Fields) -> str:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
         by_id = (name for name, its in self.states.items() if its.info["run_id"] == entry["runid"])
         by_address = (one.name for one in self._servers.answers if _is_at(one, entry["ip"], int(entry["port"])))
         return next(by_id, "") or next(by_address, place(entry))
 
-    def reached(self, view: View) -> dict[str, Told]:
+    def reached(self, view: View) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders. It does not list those that are not announced."""
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
         found = {self.name_of(each): each for each in fresh}
@@ -107,7 +107,7 @@ class Failover:
                 ranks[name] = priority, is_detached
         return [name for name, rank in ranks.items() if rank == min(ranks.values())]
 
-    def _standing(self, name: str, entry: Told) -> tuple[int, bool, int]:
+    def _standing(self, name: str, entry: Fields) -> tuple[int, bool, int]:
         """Prefer the server's own INFO, which a Sentinel reads again before it chooses."""
         if name not in self.states:
             is_detached = entry["master-link-status"] != "ok"

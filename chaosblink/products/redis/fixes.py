@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from chaosblink.components.rules import NotChecked, Servers
-from chaosblink.products.redis.check import _saved
+from chaosblink.products.redis.check import how_to_save
 from chaosblink.products.redis.failover import Failover
 from chaosblink.products.redis.readings import State
 
@@ -62,7 +62,7 @@ def to_set(states: Mapping[str, State], *settings: str) -> str:
     if busy := [one for one, its in states.items() if its.is_rewriting]:
         return UNFINISHED.format(", ".join(busy))
     commands = ", ".join(f"`CONFIG SET {each}`" for each in settings)
-    return f"on {', '.join(states)}, run {commands} and {_saved(*(its.info for its in states.values()))}"
+    return f"on {', '.join(states)}, run {commands} and {how_to_save(*(its.info for its in states.values()))}"
 
 
 def to_grant(name: str, server: State, user: str, rights: list[str]) -> str:
@@ -75,7 +75,7 @@ def to_grant(name: str, server: State, user: str, rights: list[str]) -> str:
 def users_saved(server: State) -> str:
     """Return the step that makes changed users outlast a restart."""
     with suppress(NotChecked):
-        return "`ACL SAVE`" if server.settings.get("aclfile") else _saved(server.info)
+        return "`ACL SAVE`" if server.settings.get("aclfile") else how_to_save(server.info)
     return "save that in the server's files"
 
 
@@ -102,7 +102,7 @@ def to_append(servers: Servers, states: Mapping[str, State]) -> str:
             return f"first give {one} more memory, because the fork that writes the file can double its use"
     return servers.if_healthy(
         f"on {', '.join(states)}, one at a time, run `CONFIG SET appendonly yes`, wait until INFO shows no rewrite "
-        f"scheduled, in progress or failed, and then {_saved(*(its.info for its in states.values()))}; this forks "
+        f"scheduled, in progress or failed, and then {how_to_save(*(its.info for its in states.values()))}; this forks "
         "the server and writes all data to its disk; never just restart with the new setting, which can lose all data"
     )
 

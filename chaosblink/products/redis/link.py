@@ -23,7 +23,7 @@ from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
 from chaosblink.platforms.file import rotation
 from chaosblink.products.redis import certificates
-from chaosblink.products.redis.server import Commands, for_redis
+from chaosblink.products.redis.server import Commands, tls_options
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,7 @@ class CommandLink(Link):
             self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
         self._password_file = service.files.get("password", "") if service else ""
         self._link: RedisConnection | None = None
-        if (secured := for_redis()).pop("ssl", False):
+        if (secured := tls_options()).pop("ssl", False):
             with suppress(OSError):  # `reply` reports that; here, making the context does not use the server's time
                 _context("" if self._connection is connection else instance.address, secured)
 
@@ -93,7 +93,7 @@ class CommandLink(Link):
         if self._link is None:
             place = (self._instance.address, self._instance.port)
             made = self._connection(*place, self._password, TIMEOUT_S, self._username)
-            self._password = await _log_in(made, self._password_file)
+            self._password = await log_in(made, self._password_file)
             self._link = made
         try:
             return [await command(self._link, *words) for words in self._commands]
@@ -112,7 +112,7 @@ class CommandLink(Link):
 
 def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
-    options, secured = _options(address, port, password, timeout_s, username), for_redis()
+    options, secured = _options(address, port, password, timeout_s, username), tls_options()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
     link = SSLConnection(**options, **secured, **certificates.checked(for_asyncio=True))
@@ -124,7 +124,7 @@ def endpoint_connection(
     address: str, port: int, password: str, timeout_s: float, username: str = "", *, db: int = 0
 ) -> RedisConnection:
     """Return such a client of a managed service, whose name may move."""
-    options, secured = _options(address, port, password, timeout_s, username), for_redis()
+    options, secured = _options(address, port, password, timeout_s, username), tls_options()
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
     link = _ToEndpointWithTls(**options, **secured, **certificates.checked(for_asyncio=True), db=db)
@@ -205,7 +205,7 @@ def _new_context(
     return context
 
 
-async def _log_in(link: RedisConnection, password_file: str) -> str:
+async def log_in(link: RedisConnection, password_file: str) -> str:
     """Connect, with a newer password if the server refuses the link's own. Return the one that it has accepted."""
     try:
         await link.connect()

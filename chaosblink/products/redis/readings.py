@@ -14,9 +14,9 @@ from chaosblink.components import certificate_rule
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, one_line
-from chaosblink.products.redis.check import Told, no_quorum
-from chaosblink.products.redis.replies import _asked
-from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection, for_redis
+from chaosblink.products.redis.check import Fields, no_quorum
+from chaosblink.products.redis.replies import sentinel_entries
+from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection, tls_options
 
 PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
 """The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
@@ -52,7 +52,7 @@ class State:
         return reply
 
     @property
-    def info(self) -> Told:
+    def info(self) -> Fields:
         return dict(self._reply("INFO"))
 
     @property
@@ -226,11 +226,11 @@ class Meaning:
 class View:
     """What one Sentinel knows of one master; `master` is empty if it does not watch that."""
 
-    master: Told = field(default_factory=dict)
-    replicas: list[Told] = field(default_factory=list)
-    peers: list[Told] = field(default_factory=list)
+    master: Fields = field(default_factory=dict)
+    replicas: list[Fields] = field(default_factory=list)
+    peers: list[Fields] = field(default_factory=list)
     no_quorum: str = ""
-    own: Told = field(default_factory=dict)
+    own: Fields = field(default_factory=dict)
     """Its own INFO."""
     deaf_to: tuple[str, ...] | NotChecked = ()
     """The users of its peers whose requests for votes it refuses, or why that is not known."""
@@ -245,9 +245,12 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
         try:
             own = link.info()
             deaf_to = _deaf_to(link, own, sentinels.service.value("username"), listed(sentinels))
-            for master in (each for each in _asked(link, "SENTINEL MASTERS") if each["name"] in names):
+            for master in (each for each in sentinel_entries(link, "SENTINEL MASTERS") if each["name"] in names):
                 name = master["name"]
-                replicas, peers = _asked(link, "SENTINEL REPLICAS", name), _asked(link, "SENTINEL SENTINELS", name)
+                replicas, peers = (
+                    sentinel_entries(link, "SENTINEL REPLICAS", name),
+                    sentinel_entries(link, "SENTINEL SENTINELS", name),
+                )
                 views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
@@ -257,7 +260,7 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
     return views
 
 
-def _deaf_to(link: redis.Redis, info: Told, account: str, where: str) -> tuple[str, ...] | NotChecked:
+def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple[str, ...] | NotChecked:
     """PING and CKQUORUM succeed without the right to ask for votes. Sentinels have had users since Redis 6.2."""
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
@@ -289,6 +292,6 @@ def behind(servers: Redis, entrance: Instance) -> set[str] | str:
 
 def certificate(_servers: Server, server: Instance) -> certificate_rule.Presented | None:
     """Return the certificate of a server or Sentinel; None without TLS."""
-    if not (tls := for_redis()):
+    if not (tls := tls_options()):
         return None
     return certificate_rule.presented(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))

@@ -10,35 +10,35 @@ if TYPE_CHECKING:
     import redis
 
 
-def _as_role(reply: Any) -> Any:
+def as_role_reply(reply: Any) -> Any:
     """Return the reply to ROLE as it is, and that to INFO in the same form."""
     if not isinstance(reply, str):
         return reply
-    info = _fields(reply)
+    info = info_fields(reply)
     if info["role"] == "master":
         return ["master", info.get("master_repl_offset"), [one for one in info.values() if "state=online" in one]]
     state = "connected" if info.get("master_link_status") == "up" else "connect"
     return [info["role"], info["master_host"], info["master_port"], state, info.get("slave_repl_offset")]
 
 
-def _fields(info: str) -> dict[str, str]:
+def info_fields(info: str) -> dict[str, str]:
     return dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
 
 
-def _down_after(views: list[dict[str, Any]]) -> float:
+def quorum_down_after_ms(views: list[dict[str, Any]]) -> float:
     """Return the milliseconds until a quorum of Sentinels misses a master, given each one's view of it."""
     quorum = max(int(view["quorum"]) for view in views)
     return sorted(float(view["down-after-milliseconds"]) for view in views)[:quorum][-1]
 
 
-def _asked(sentinel: redis.Redis, *command: str) -> list[dict[str, str]]:
+def sentinel_entries(sentinel: redis.Redis, *command: str) -> list[dict[str, str]]:
     # without redis-py's parser, which drops or renames fields from version to version
     sentinel.response_callbacks.pop(command[0], None)
     answers = sentinel.execute_command(*command)
     return [each if isinstance(each, dict) else dict(zip(each[::2], each[1::2], strict=True)) for each in answers]
 
 
-def _disagrees(seen: dict[str, str] | None, masters: list[Instance], others: int) -> str:
+def disagreement(seen: dict[str, str] | None, masters: list[Instance], others: int) -> str:
     """Return what is wrong with one Sentinel's view of one set; empty when nothing is."""
     if seen is None:
         return "not watched, or no answer"

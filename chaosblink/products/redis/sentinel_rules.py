@@ -27,7 +27,7 @@ from chaosblink.platforms.file.place_keys import MACHINES
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.products.redis.failover import is_reached
 from chaosblink.products.redis.readings import View, watched
-from chaosblink.products.redis.replies import _down_after
+from chaosblink.products.redis.replies import quorum_down_after_ms
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _SAFE_TIMEOUT_MS = 5000
@@ -36,7 +36,7 @@ Views = dict[str, View]
 """What each Sentinel knows of one master, by the Sentinel's name."""
 
 
-def _by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
+def views_by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
     """Yield each master's name with the view of each Sentinel that answers."""
     answering = [sentinel for sentinel, answer in servers.answers.items() if answer.role]
     by_sentinel = servers.each(watched, answering)
@@ -88,7 +88,7 @@ def _refused_users(view: View) -> tuple[str, ...]:
     step=Step.NOTICE,
 )
 def quorum(servers: Servers) -> Found:
-    for master, views in _by_master(servers):
+    for master, views in views_by_master(servers):
         servers.gaps += [view.deaf_to for view in views.values() if isinstance(view.deaf_to, NotChecked)]
         reasons = [_why_it_cannot_lead(servers, master, sentinel, views) for sentinel in views]
         obstacles = [reason for reason in reasons if reason]
@@ -162,7 +162,7 @@ def placement(servers: Servers) -> Found:
     stores = servers.component.neighbour("redis").instances()
     if MACHINES not in servers.entry and not in_pods:
         raise NotApplicable
-    for _, views in _by_master(servers):
+    for _, views in views_by_master(servers):
         sentinels = [sentinel for sentinel in servers.answers if sentinel.name in views]
         for view in views.values():
             if not view.master:
@@ -201,11 +201,11 @@ def timeout(servers: Servers) -> Found:
     if "redis" not in servers.parts:
         raise NotApplicable
     limit_s = seconds(servers.parts["redis"].back_within)
-    for master, views in _by_master(servers):
+    for master, views in views_by_master(servers):
         watching = {sentinel: view for sentinel, view in views.items() if view.master}
         if not watching:
             raise LookupError("no Sentinel watches the master")
-        waits_ms = _down_after([view.master for view in watching.values()])
+        waits_ms = quorum_down_after_ms([view.master for view in watching.values()])
         if waits_ms >= 1000 * limit_s:
             why = f"down-after-milliseconds is {waits_ms:.0f}, and back_within is {limit_s} s"
             yield Finding(why, _to_notice_sooner(servers, master, watching, limit_s))

@@ -22,7 +22,13 @@ from chaosblink.judgement.size import Size
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 from chaosblink.products.redis.disk import RedisDisk
-from chaosblink.products.redis.replies import _as_role, _asked, _disagrees, _down_after, _fields
+from chaosblink.products.redis.replies import (
+    as_role_reply,
+    disagreement,
+    info_fields,
+    quorum_down_after_ms,
+    sentinel_entries,
+)
 from chaosblink.products.redis.waits import of_sentinels
 
 if TYPE_CHECKING:
@@ -129,7 +135,7 @@ class Redis(_RedisOrSentinel):
     @classmethod
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:
         """master or replica, and the master that a replica follows."""
-        said = _as_role(reply[0])
+        said = as_role_reply(reply[0])
         leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]), int(said[2]))
         attached = said[0] == "master" or "connected" in said[3:]
         return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
@@ -138,18 +144,18 @@ class Redis(_RedisOrSentinel):
     def position(cls, ask: Ask, _known: Known) -> Position:
         """Return the replication stream's id and offset. The Sentinels' greetings move it on every two seconds."""
         [text] = ask(Commands((REPLICATION,)))
-        info = _fields(text)
+        info = info_fields(text)
         return Position(int(info["master_repl_offset"]), info["master_replid"])
 
     def identified(self, instance: Instance) -> Answer:
         """Every start of a server has a run id of its own."""
         role, text = self.ask(instance, Commands((REPLICATION, ("INFO", "server"))))
-        return replace(self.read([role], instance, self.known), identity=_fields(text).get("run_id", ""))
+        return replace(self.read([role], instance, self.known), identity=info_fields(text).get("run_id", ""))
 
     def _size_if_leading(self, instance: Instance) -> Size | None:
         """Return the keys of all databases, and the memory in use."""
         [text] = self.ask(instance, Commands((("INFO", "all"),), otherwise=(("INFO",),)))
-        if (info := _fields(text))["role"] != "master":
+        if (info := info_fields(text))["role"] != "master":
             return None
         databases = re.findall(r"(?m)^db\d+:keys=(\d+),expires=(\d+)(?:,avg_ttl=(\d+))?", text)
         expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LASTS_MS)
@@ -195,7 +201,9 @@ class Redis(_RedisOrSentinel):
             who = ", ".join(silent) or "a Sentinel"
             raise PlatformError(f"{who} did not report the sets it watches: the outage bound is unknown")
         every = [master for answer in masters.values() for master in answer.values()]
-        down_after = max(_down_after([one for one in every if one["name"] == master["name"]]) for master in every)
+        down_after = max(
+            quorum_down_after_ms([one for one in every if one["name"] == master["name"]]) for master in every
+        )
         lost = 2 * max(float(master["failover-timeout"]) for master in every)
         replicas = max(map(self._min_replicas, self.instances()))
         remaining_replicas = min(len(self.members(number)) for number in self.sets()) - 2
@@ -221,7 +229,7 @@ class Redis(_RedisOrSentinel):
         views = [sentinel.masters(instance) for instance in sentinel.instances()]
         if not views or any(each.keys() != views[0].keys() for each in views):
             return []
-        waited = {_down_after([each[name] for each in views]) for name in views[0]}
+        waited = {quorum_down_after_ms([each[name] for each in views]) for name in views[0]}
         return of_sentinels(waited.pop(), INFO_MS) if len(waited) == 1 else []
 
     def sets(self) -> list[int]:
@@ -240,7 +248,7 @@ class Redis(_RedisOrSentinel):
         """Return what a set lacks; empty when it is complete."""
         if not replicas:
             return f"set {master.ordinal + 1}: {master.name} has no replica, so it cannot fail over"
-        [said] = map(_as_role, self.reply(master) or [[""]])
+        [said] = map(as_role_reply, self.reply(master) or [[""]])
         if (online := len(said[2]) if said[0] == "master" else 0) != len(replicas):
             return f"set {master.ordinal + 1}: {online} of {len(replicas)} replicas are online at {master.name}"
         return ""
@@ -267,7 +275,7 @@ def connection(address: str, port: int, password: str | None, username: str = ""
             decode_responses=True,
             retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
             single_connection_client=True,
-            **for_redis(),
+            **tls_options(),
             **certificates.checked(),
             **options,
         )
@@ -337,7 +345,7 @@ class Sentinel(_RedisOrSentinel):
             seen = self.masters(instance)
             for number, masters in real.items():
                 name = self.service.value("master") or f"set-{number}"
-                if why := _disagrees(seen.get(name), masters, len(everyone) - 1):
+                if why := disagreement(seen.get(name), masters, len(everyone) - 1):
                     troubles.append(f"{instance.name}, {name}: {why}")
         return Findings(troubles, f"{len(everyone)} Sentinels agree")
 
@@ -358,17 +366,17 @@ class Sentinel(_RedisOrSentinel):
         """
         try:
             with self.client(instance) as asked:
-                watched, named = _asked(asked, "SENTINEL MASTERS"), self.service.value("master")
+                watched, named = sentinel_entries(asked, "SENTINEL MASTERS"), self.service.value("master")
                 masters = {master["name"]: master for master in watched if named in ("", master["name"])}
                 for name, master in masters.items():
-                    replicas = _asked(asked, "SENTINEL REPLICAS", name)
+                    replicas = sentinel_entries(asked, "SENTINEL REPLICAS", name)
                     master["without-data"] = " ".join(r["ip"] for r in replicas if r.get("slave-priority") == "0")
                 return masters
         except redis.RedisError:
             return {}
 
 
-def for_redis() -> dict[str, Any]:
+def tls_options() -> dict[str, Any]:
     """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
     ca_file = os.environ.get(TRUSTED_CA)
     by_name = BY_ADDRESS not in os.environ

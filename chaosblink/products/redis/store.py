@@ -31,7 +31,7 @@ from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
-from chaosblink.products.redis.server import connection, for_redis
+from chaosblink.products.redis.server import connection, tls_options
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
 from chaosblink.waiting import until
 
@@ -122,7 +122,7 @@ class Redis(Store):
             found.append(link.lrange(key(self.run, "applications"), 0, -1))
         return [identity for ids in found for identity in ids]
 
-    def _replication(self, instance: Instance) -> redis_check.Told:
+    def _replication(self, instance: Instance) -> redis_check.Fields:
         with self._connect(instance) as link:
             return dict(link.info("replication"))
 
@@ -206,7 +206,7 @@ class Redis(Store):
         written = [op for op in every if store_of(op.path) == self.name]
         return redis_check.evicted(folder, written, set(held))
 
-    def _watched(self, sentinel: Instance) -> redis_check.Told:
+    def _watched(self, sentinel: Instance) -> redis_check.Fields:
         """Return a Sentinel's entry for the master."""
         try:
             with self._sentinel(sentinel) as link:
@@ -302,7 +302,7 @@ def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
     route = RedisRoute.of(spec)
     asking = _account(route.sentinel_username, route.sentinel_password_file) | _timeouts(spec)
-    client = _Sentinels(spec, sentinel_kwargs=asking, **for_redis()).master_for(
+    client = _Sentinels(spec, sentinel_kwargs=asking, **tls_options()).master_for(
         route.master or f"set-{number}", **_account(route.username, route.password_file), **_timeouts(spec)
     )
 
@@ -329,7 +329,7 @@ class _FromFile(redis.CredentialProvider):
 
 
 def _account(username: str, password_file: str) -> dict[str, Any]:
-    secured = for_redis() | certificates.checked()
+    secured = tls_options() | certificates.checked()
     if password_file and secret(password_file):
         return {"credential_provider": _FromFile(username, password_file), **secured}
     return {"username": username or None, "password": None, **secured}

@@ -22,9 +22,9 @@ from chaosblink.components.rules import (
 from chaosblink.instances import Instance
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.products.redis import settings
-from chaosblink.products.redis.check import Told
+from chaosblink.products.redis.check import Fields
 from chaosblink.products.redis.readings import State, View, state
-from chaosblink.products.redis.sentinel_rules import Views, _by_master
+from chaosblink.products.redis.sentinel_rules import Views, views_by_master
 from chaosblink.products.redis.server import Sentinel
 
 _KILL = "redis-master-kill"
@@ -59,7 +59,7 @@ def of_servers(servers: Servers) -> Found:
         yield from _without_room(leader, states)
 
 
-def _states_of(one: str, info: Told) -> Found:
+def _states_of(one: str, info: Fields) -> Found:
     for name, (usual, why) in _STATES.items():
         if info.get(name, usual) != usual:
             yield NotUnderstood(name, one, why)
@@ -75,12 +75,12 @@ def _without_room(leader: State, states: dict[str, State]) -> Found:
             yield NotUnderstood("connected_clients", one, "its own clients and the master's exceed its maxclients")
 
 
-def _own_settings(sentinels: Sentinel, server: Instance) -> Told | None:
+def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
     """Return a Sentinel's global settings and timers; None if the account may not read them.
 
     Without arguments, SENTINEL DEBUG changes nothing. Older versions lack these commands, and their settings too.
     """
-    found: Told = {}
+    found: Fields = {}
     with sentinels.client(server) as link:
         for words in (("CONFIG", "GET", "*"), ("DEBUG",)):
             try:
@@ -103,7 +103,7 @@ def of_sentinels(servers: Servers) -> Found:
         rest = {key: value for key, value in its.items() if not settings.SENTINELS_OWN.fullmatch(key)}
         changed = {key: value for key, value in rest.items() if key in settings.TIMERS or not settings.is_off(value)}
         yield from not_understood({one: changed}, (), settings.TIMERS)
-    for _, every in _by_master(servers):
+    for _, every in views_by_master(servers):
         views = {one: view for one, view in every.items() if view.master}
         for one, view in views.items():
             yield from (each._replace(server=one) for each in _of_view(view, len(views)))
@@ -137,7 +137,7 @@ def _between(views: Views) -> Found:
         yield Unexamined(f"what the Sentinels' client-reconfig-script {scripts[0]} does")
 
 
-def _names(servers: Servers, views: Views, own: dict[str, Told]) -> Found:
+def _names(servers: Servers, views: Views, own: dict[str, Fields]) -> Found:
     """Name the host names on which a failover depends. Sentinels and replicas look them up in their only thread.
 
     A container engine forgets a dead container's name, and passes the question on to a server that may never answer.

@@ -20,7 +20,7 @@ from chaosblink.components import names
 from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, entrances, reached_at
 from chaosblink.products.redis.errors import code, is_certain, reason
-from chaosblink.products.redis.link import RedisRoute, _log_in, command, connection, endpoint_connection
+from chaosblink.products.redis.link import RedisRoute, command, connection, endpoint_connection, log_in
 
 ASK_EVERY_S = 0.05
 """The minimum interval between Sentinel queries for one set, so that a failing path does not overload them."""
@@ -95,7 +95,7 @@ class MasterOfSet:
         if link is None:
             link = connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S, self._username)
             self._links[sentinel.name] = link
-            self._password = await _log_in(link, self._password_file)
+            self._password = await log_in(link, self._password_file)
         return await command(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
 
     async def _forget(self, sentinel: Instance) -> None:
@@ -217,7 +217,7 @@ class RedisPath(Path):
         arguments = (address, port, self._password, self._timeout_s, self._route.username)
         link = endpoint_connection(*arguments, db=self._route.db) if self._route.managed else connection(*arguments)
         try:
-            self._password = await _log_in(link, self._route.password_file)
+            self._password = await log_in(link, self._route.password_file)
             if self._asks_who:
                 self._behind_edge[link] = await self._who_answers(link)
         except BaseException:
@@ -311,7 +311,7 @@ class RedisReadPath(Path):
 
     async def _read(self, member: Instance, link: Connection) -> None:
         try:
-            self._password = await _log_in(link, self._route.password_file)
+            self._password = await log_in(link, self._route.password_file)
             await command(link, "LLEN", self._key)
         except BaseException:
             await link.disconnect(nowait=True)

@@ -11,7 +11,7 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.components.https import Named
 from chaosblink.instances import Service, authority
-from chaosblink.products.vault.writer import VaultRoute, _newer_token, folder
+from chaosblink.products.vault.writer import VaultRoute, folder, newer_token
 
 _HVAC_TIMEOUT_S = 30
 """hvac's own default."""
@@ -47,7 +47,7 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
         try:
             store(f"{folder(spec.run)}/{(stored := stock_id())}", cas=0)
         except hvac.exceptions.Forbidden:
-            if not (newer := _newer_token(route, client.token)):
+            if not (newer := newer_token(route, client.token)):
                 raise
             client.token = newer
             return write()

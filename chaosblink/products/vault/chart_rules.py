@@ -8,9 +8,18 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any
 
-from chaosblink.conformance.charts.objects import at, each, listed, text, texts
+from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
 from chaosblink.conformance.charts.release import Container, Workload
-from chaosblink.conformance.charts.rules import HOLDS, Found, Product, Subject, Unknown, Values, Wrong, rule
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartFindings,
+    ChartRelease,
+    ChartSupport,
+    Undecided,
+    Values,
+    Violation,
+    chart_rule,
+)
 from chaosblink.report.chart_reading import FAIL_OVER, START, Expected
 
 KILL = "vault-leader-kill"
@@ -35,7 +44,7 @@ def _parsed(content: str) -> dict[str, Any] | None:
     # The library keeps only the last of two blocks with the same type, so each gets a suffix.
     content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
     with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
-        return at(hcl.loads(content))
+        return mapping_at(hcl.loads(content))
     return None
 
 
@@ -48,7 +57,7 @@ def _texts(server: Container) -> list[str]:
 
 def _each(data: Any, key: str) -> list[dict[str, Any]]:
     """Return the blocks under a key. They are a list only if there are several."""
-    return each(data, key) or ([at(data, key)] if key in at(data) else [])
+    return mappings_at(data, key) or ([mapping_at(data, key)] if key in mapping_at(data) else [])
 
 
 def _blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
@@ -69,19 +78,19 @@ def _listeners(server: Container) -> list[tuple[str, str]]:
     if server.unseen or any(box.ports for box in server.workload.containers if box is not server):
         return []
     found = [one for kind, one in _blocks(server, "listener") if kind == "tcp"]
-    return [("http" if _is_on(one, "tls_disable") else "https", text(one, "address")) for one in found]
+    return [("http" if _is_on(one, "tls_disable") else "https", text_at(one, "address")) for one in found]
 
 
 def _is_on(settings: dict[str, Any], key: str) -> bool:
-    return text(settings, key).lower() in ("1", "true")
+    return text_at(settings, key).lower() in ("1", "true")
 
 
 def _fails(server: Container, probe: str) -> list[str]:
     """Return the states of a running server in which a probe fails."""
-    command = " ".join(map(str, listed(server.spec, probe, "exec", "command")))
+    command = " ".join(map(str, list_at(server.spec, probe, "exec", "command")))
     if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
         return ["uninitialised", "sealed"]
-    path = text(server.spec, probe, "httpGet", "path")
+    path = text_at(server.spec, probe, "httpGet", "path")
     cures = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
     return [state for state, cure in cures.items() if "sys/health" in path and not re.search(f"[?&]{cure}", path)]
 
@@ -91,11 +100,11 @@ def _has_seal(server: Container) -> bool:
     return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
 
 
-def _readable(release: Subject) -> Iterator[tuple[Container, Unknown | None]]:
+def _readable(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
     for server in release.of_kind("vault"):
         is_invalid = any(_parsed(one) is None for one in _texts(server))
         source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
-        yield server, HOLDS if _storage(server)[0] else Unknown(f"{server} gets its configuration from {source}")
+        yield server, HOLDS if _storage(server)[0] else Undecided(f"{server} gets its configuration from {source}")
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
@@ -124,61 +133,63 @@ def _repairs(pods: Workload) -> dict[str, Values]:
 
 def _raft_config(pods: Workload, home: str) -> str:
     """Return the chart's default for Raft, with every server as a way to join."""
-    peers = [f"{pods.name}-{n}.{text(pods.object.spec, 'serviceName')}" for n in range(max(3, pods.replicas))]
+    peers = [f"{pods.name}-{n}.{text_at(pods.object.spec, 'serviceName')}" for n in range(max(3, pods.replicas))]
     joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
     listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
     storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
     return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'
 
 
-PRODUCT = Product({"vault": "(?i)vault|bao_"}, _repairs, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",))
+PRODUCT = ChartSupport(
+    {"vault": "(?i)vault|bao_"}, _repairs, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",)
+)
 
 
-@rule(
+@chart_rule(
     "vault-storage",
     START,
     "Vault's storage exists",
     effect="Vault never starts",
     fix="use Raft, with a volume claim and `retry_join`; if another release runs that Consul, turn this rule off",
 )
-def storage(release: Subject) -> Found:
+def storage(release: ChartRelease) -> ChartFindings:
     has_consul = any("consul" in box.image for pods in release.workloads for box in pods.containers)
     for server, unknown in _readable(release):
         yield unknown
         kind, settings = _storage(server)
-        if kind == "consul" and not has_consul and _OWN_NODE.match(text(settings, "address")):
+        if kind == "consul" and not has_consul and _OWN_NODE.match(text_at(settings, "address")):
             why = f"{server} stores its data in a Consul on its own node, but the release has none"
             lacks = "" if server.keeps() else "; it has no volume claim or `retry_join` for Raft either"
-            yield Wrong(why + lacks, values=release.repair(server.workload, "raft"))
+            yield Violation(why + lacks, values=release.repair(server.workload, "raft"))
         elif kind not in ("", "raft", "file", "inmem") and not (kind == "consul" and has_consul):
             yield Expected(f"the {kind} storage of {server}")
 
 
-@rule(
+@chart_rule(
     "vault-config",
     START,
     "Vault's configuration lets it start and serve",
     effect="Vault exits, is restarted again and again, or cannot be reached",
     fix="correct the path, or mount the Secret there",
 )
-def config(release: Subject) -> Found:
+def config(release: ChartRelease) -> ChartFindings:
     for server, unknown in _readable(release):
         is_invalid = any(_parsed(one) is None and _STORAGE.search(one) for one in _texts(server))
         if is_invalid and "envsubst" not in server.everything:
-            yield Wrong(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
+            yield Violation(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
         yield unknown
         pods, listeners = server.workload, _listeners(server)
         for _, one in () if _is_injected(pods) or pods.init_containers else _blocks(server, "listener"):
             for key in () if _is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
-                if text(one, key).startswith("/") and not server.mount_of(text(one, key)):
-                    yield Wrong(f"the {key} of {server} is in none of its volumes")
+                if text_at(one, key).startswith("/") and not server.mount_of(text_at(one, key)):
+                    yield Violation(f"the {key} of {server} is in none of its volumes")
         if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
-            yield Wrong(f"{server} listens only on the loopback address", 'set `address = "[::]:8200"`')
+            yield Violation(f"{server} listens only on the loopback address", 'set `address = "[::]:8200"`')
         # With a `seal`, a restart unseals the server. In development mode it is never sealed.
         states = [one for one in _fails(server, "livenessProbe") if one != "sealed" or not _has_seal(server)]
         if states and not unknown and _storage(server)[0] != "inmem":
             why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
-            yield Wrong(why, f"probe `{_HEALTH}`", release.repair(pods, "vault-config"))
+            yield Violation(why, f"probe `{_HEALTH}`", release.repair(pods, "vault-config"))
 
 
 def _is_injected(pods: Workload) -> bool:
@@ -189,33 +200,33 @@ def _annotation(pods: Workload, name: str) -> str:
     return pods.annotations.get(f"vault.hashicorp.com/{name}") or pods.annotations.get(f"openbao.org/{name}", "")
 
 
-@rule(
+@chart_rule(
     "vault-injection",
     START,
     "Vault's agent can be injected into the pods that ask for it",
     effect="these pods are refused, or get no secret",
     fix="set `automountServiceAccountToken: true`",
 )
-def injection(release: Subject) -> Found:
+def injection(release: ChartRelease) -> ChartFindings:
     for pods in filter(_is_injected, release.workloads):
         yield HOLDS
-        account = release.find("ServiceAccount", pods.namespace, text(pods.spec, "serviceAccountName"))
+        account = release.find("ServiceAccount", pods.namespace, text_at(pods.spec, "serviceAccountName"))
         key, paths = "automountServiceAccountToken", [path for box in pods.containers for path in box.mounts]
-        has_token = (text(pods.spec, key) or text(account and account.data, key)) != "false"
+        has_token = (text_at(pods.spec, key) or text_at(account and account.data, key)) != "false"
         has_own = _annotation(pods, "agent-service-account-token-volume-name") or "serviceaccount" in " ".join(paths)
         if not (has_token or has_own) and _annotation(pods, "auth-type") in ("", "kubernetes"):
             why = f"{pods} has no service account token, so the injector denies its pods"
-            yield Wrong(why, values=release.repair(pods, "vault-injection"))
+            yield Violation(why, values=release.repair(pods, "vault-injection"))
         folder = _annotation(pods, "secret-volume-path") or "/vault/secrets"
         # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
         if folder in paths and not _annotation(pods, "agent-inject-containers"):
-            yield Wrong(f"{pods} mounts {folder}, which the injector mounts a second time", "remove that mount")
+            yield Violation(f"{pods} mounts {folder}, which the injector mounts a second time", "remove that mount")
         for name in (name for name, value in pods.annotations.items() if value.startswith("{{`{{")):
             why = f"the annotation {name} of {pods} is still escaped, so the agent writes the template itself"
-            yield Wrong(why, "do not escape an annotation that the chart does not pass through `tpl`")
+            yield Violation(why, "do not escape an annotation that the chart does not pass through `tpl`")
 
 
-@rule(
+@chart_rule(
     "vault-quorum",
     FAIL_OVER,
     "Vault keeps a leader without any one of its servers",
@@ -223,22 +234,22 @@ def injection(release: Subject) -> Found:
     fix="run three servers on a storage that supports HA",
     experiment=KILL,
 )
-def quorum(release: Subject) -> Found:
+def quorum(release: ChartRelease) -> ChartFindings:
     for server, unknown in _readable(release):
         yield unknown
         pods, (kind, settings) = server.workload, (_blocks(server, "ha_storage") or [_storage(server)])[0]
         values = release.repair(pods, "raft") or release.repair(pods, "three")
         if pods.replicas == 1:
-            yield Wrong(f"{server} has one server", values=values)
+            yield Violation(f"{server} has one server", values=values)
         elif kind in _WITHOUT_HA:
-            yield Wrong(f"the {kind} storage of {server} does not support HA", values=values)
+            yield Violation(f"the {kind} storage of {server} does not support HA", values=values)
         elif kind in _OPT_IN_HA and not _is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
-            yield Wrong(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
+            yield Violation(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
         elif kind == "raft" and pods.replicas == 2:
-            yield Wrong(f"{server} has two voters, and one is no majority", values=values)
+            yield Violation(f"{server} has two voters, and one is no majority", values=values)
 
 
-@rule(
+@chart_rule(
     "vault-join",
     FAIL_OVER,
     "Every Vault server joins the Raft cluster by itself",
@@ -246,27 +257,27 @@ def quorum(release: Subject) -> Found:
     fix="add a `retry_join` for each server, with the scheme and port of its listener",
     experiment=KILL,
 )
-def join(release: Subject) -> Found:
+def join(release: ChartRelease) -> ChartFindings:
     for server, unknown in _readable(release):
         pods, (kind, settings) = server.workload, _storage(server)
         if unknown:
             yield unknown
         elif kind == "raft" and pods.replicas > 1:
             values = release.repair(pods, "raft")
-            yield Wrong(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
-            node_id = text(settings, "node_id")
+            yield Violation(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
+            node_id = text_at(settings, "node_id")
             if node_id and not re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id)) and _is_as_written(server):
-                yield Wrong(f"all servers of {server} have the same `node_id`", "remove `node_id`", values)
+                yield Violation(f"all servers of {server} have the same `node_id`", "remove `node_id`", values)
             yield from _unreachable(release, server)
 
 
-def _unjoinable(release: Subject, server: Container) -> str:
+def _unjoinable(release: ChartRelease, server: Container) -> str:
     """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
     pods, settings = server.workload, _storage(server)[1]
     joins = _each(settings, "retry_join")
-    if any("auto_join" in one for one in joins) or text(settings, "retry_join"):
+    if any("auto_join" in one for one in joins) or text_at(settings, "retry_join"):
         return ""
-    urls = {text(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
+    urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
     hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
     if not hosts:
         near = [box for one in release.workloads if one.is_job or one is pods for box in one.containers]
@@ -276,7 +287,7 @@ def _unjoinable(release: Subject, server: Container) -> str:
         return f"the `retry_join` of {server} names only one server, which may be down"
     if all(_is_no_peer(release, pods, host) for host in hosts):
         return f"no `retry_join` of {server} names one of its pods, such as {pods.name}-0"
-    peer = re.escape(f"{pods.name}-") + r"\d+" + re.escape(f".{text(pods.object.spec, 'serviceName')}")
+    peer = re.escape(f"{pods.name}-") + r"\d+" + re.escape(f".{text_at(pods.object.spec, 'serviceName')}")
     used = {re.sub(rf"://{peer}(\.[\w.-]+)?:", " on port ", url) for url in urls}
     served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in _listeners(server)}
     if served and not used & served and all(re.fullmatch(r"https? on port \d+", one) for one in used | served):
@@ -284,20 +295,20 @@ def _unjoinable(release: Subject, server: Container) -> str:
     return ""
 
 
-def _unreachable(release: Subject, server: Container) -> Found:
+def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
     """Yield why the leader cannot reach a server that joins."""
     addresses = re.findall(r"""(?i)cluster_addr["']? *[=:] *["']?([^\s"']*)""", server.everything)
     is_fixed = addresses and all(re.fullmatch(r"https?://[a-z0-9.:-]+", one) for one in addresses)
     if is_fixed and not server.unseen and not re.search("envsubst|sed .*POD_NAME", server.everything):
-        yield Wrong(f"all servers of {server} have the same `cluster_addr`", "put the pod's own name into it")
-    peers = release.find("Service", server.workload.namespace, text(server.workload.object.spec, "serviceName"))
+        yield Violation(f"all servers of {server} have the same `cluster_addr`", "put the pod's own name into it")
+    peers = release.find("Service", server.workload.namespace, text_at(server.workload.object.spec, "serviceName"))
     if peers and any(f".{peers.name}" in one for one in addresses) and "sealed" in _fails(server, "readinessProbe"):
         is_published = _is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
         why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
-        yield HOLDS if is_published else Wrong(why, "set `publishNotReadyAddresses: true` in that Service")
+        yield HOLDS if is_published else Violation(why, "set `publishNotReadyAddresses: true` in that Service")
 
 
-def _is_no_peer(release: Subject, pods: Workload, host: str) -> bool:
+def _is_no_peer(release: ChartRelease, pods: Workload, host: str) -> bool:
     found = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
     return bool(found and (found[1] != pods.name or not release.find("Service", pods.namespace, found[2])))
 
@@ -308,7 +319,7 @@ def _is_as_written(server: Container) -> bool:
     return not is_replaced and not {"VAULT_RAFT_NODE_ID", "BAO_RAFT_NODE_ID"} & server.variables.keys()
 
 
-@rule(
+@chart_rule(
     "vault-auto-unseal",
     FAIL_OVER,
     "A restarted Vault server unseals itself",
@@ -316,19 +327,19 @@ def _is_as_written(server: Container) -> bool:
     fix="add a `seal` for your KMS, or for a transit Vault",
     experiment=KILL,
 )
-def auto_unseal(release: Subject) -> Found:
+def auto_unseal(release: ChartRelease) -> ChartFindings:
     helpers = [box for pods in release.workloads if pods.object.kind != "Job" for box in pods.containers]
     has_unsealer = any(re.search("operator unseal|sys/unseal|bank-vaults|unsealer", box.everything) for box in helpers)
     for server, unknown in _readable(release):
-        if _has_seal(server) or has_unsealer or "operator unseal" in str(at(server.spec, "lifecycle")):
+        if _has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
             yield HOLDS
         elif unknown or server.unseen:
-            yield unknown or Unknown(f"{server.unseen} may hold a seal for {server}")
+            yield unknown or Undecided(f"{server.unseen} may hold a seal for {server}")
         elif _storage(server)[0] != "inmem":
-            yield Wrong(f"{server} has no `seal` in use, so it needs Shamir's keys")
+            yield Violation(f"{server} has no `seal` in use, so it needs Shamir's keys")
 
 
-@rule(
+@chart_rule(
     "vault-persistence",
     FAIL_OVER,
     "Vault's data outlives its pod",
@@ -336,19 +347,19 @@ def auto_unseal(release: Subject) -> Found:
     fix="put the storage's `path` on a volume claim",
     experiment="vault-all-kill",
 )
-def persistence(release: Subject) -> Found:
+def persistence(release: ChartRelease) -> ChartFindings:
     for server, unknown in _readable(release):
         kind, settings = _storage(server)
         if kind == "inmem":
-            yield Wrong(f"{server} keeps its data in memory", "leave development mode")
-        elif kind in ("raft", "file") and not server.keeps(text(settings, "path")):
+            yield Violation(f"{server} keeps its data in memory", "leave development mode")
+        elif kind in ("raft", "file") and not server.keeps(text_at(settings, "path")):
             values = None if server.keeps() else release.repair(server.workload, "vault-persistence")
-            yield Wrong(f"the {kind} storage of {server} is on no volume claim", values=values)
+            yield Violation(f"the {kind} storage of {server} is on no volume claim", values=values)
         elif kind in ("raft", "file", ""):
             yield unknown
 
 
-@rule(
+@chart_rule(
     "vault-service",
     FAIL_OVER,
     "The Service for Vault's leader follows it",
@@ -356,12 +367,12 @@ def persistence(release: Subject) -> Found:
     fix='add `service_registration "kubernetes" {}`',
     experiment=KILL,
 )
-def service(release: Subject) -> Found:
+def service(release: ChartRelease) -> ChartFindings:
     used = {address.found_in(release) for found in release.addresses.values() for address in found}
     routes = " ".join(str(one.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for one in release.every(kind))
     for server, unknown in _readable(release):
         for one in (one for one in release.every("Service") if server.workload in release.behind(one)):
-            selector = texts(one.spec, "selector")
+            selector = texts_at(one.spec, "selector")
             label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
             if not label:
                 continue
@@ -369,25 +380,27 @@ def service(release: Subject) -> Found:
             if not unknown and "kubernetes" not in dict(_blocks(server, "service_registration")):
                 why = f"the {one} selects the label {label}, which {server} sets only with `service_registration`"
                 values = release.repair(server.workload, "raft") if _storage(server)[0] == "raft" else None
-                yield Wrong(why, values=values)
+                yield Violation(why, values=values)
             elif one.spec.get("publishNotReadyAddresses") is True and (one in used or f"'{one.name}'" in routes):
                 why = f"the {one} includes pods that are not ready, so it keeps a dead leader"
                 values = release.repair(server.workload, "vault-service")
-                yield Wrong(why, "set `publishNotReadyAddresses: false`", values)
+                yield Violation(why, "set `publishNotReadyAddresses: false`", values)
 
 
-@rule(
+@chart_rule(
     "vault-injector",
     FAIL_OVER,
     "Pods get their secrets while one injector is down",
     effect="during a drain, pods start without their secrets or not at all",
     fix="run two injectors, with a disruption budget",
 )
-def injector(release: Subject) -> Found:
-    hooks = [hook for one in release.every("MutatingWebhookConfiguration") for hook in each(one.data, "webhooks")]
+def injector(release: ChartRelease) -> ChartFindings:
+    hooks = [
+        hook for one in release.every("MutatingWebhookConfiguration") for hook in mappings_at(one.data, "webhooks")
+    ]
     for hook in hooks if any(map(_is_injected, release.workloads)) else ():
-        place = at(hook, "clientConfig", "service")
-        found = release.find("Service", text(place, "namespace"), text(place, "name"))
-        for pods in release.behind(found) if found and re.match("vault|openbao", text(hook, "name")) else ():
-            why = f"{pods} has one pod, and its webhook has `failurePolicy: {text(hook, 'failurePolicy') or 'Fail'}`"
-            yield Wrong(why, values=release.repair(pods, "vault-injector")) if pods.replicas == 1 else HOLDS
+        place = mapping_at(hook, "clientConfig", "service")
+        found = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
+        for pods in release.behind(found) if found and re.match("vault|openbao", text_at(hook, "name")) else ():
+            why = f"{pods} has one pod, and its webhook has `failurePolicy: {text_at(hook, 'failurePolicy') or 'Fail'}`"
+            yield Violation(why, values=release.repair(pods, "vault-injector")) if pods.replicas == 1 else HOLDS

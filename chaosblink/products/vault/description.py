@@ -20,7 +20,7 @@ from chaosblink.components.entry import (
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import INSTANCE, NAME, Door, Members, Product, Seen, Signs, Told
+from chaosblink.components.signs import INSTANCE, NAME, ContainerFacts, Door, Installer, Members, Signs, Told
 
 if TYPE_CHECKING:
     from chaosblink.products.vault import survey
@@ -75,11 +75,11 @@ class VaultSigns(Signs):
     def members(self, servers: Server) -> Members:
         return survey.members(servers)
 
-    def uses_tls(self, seen: Seen) -> bool:
+    def uses_tls(self, seen: ContainerFacts) -> bool:
         """Go by the address that the server's own command line uses."""
         return "https:" in seen.plain.get("url", "")
 
-    def _injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
+    def injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
         """Take only those with a template. The others hold a whole secret in Go's notation."""
         agent, template = "vault.hashicorp.com/", "agent-inject-template-"
         said = {key.removeprefix(agent): value for key, value in annotations.items() if key.startswith(agent)}
@@ -96,19 +96,19 @@ SIGNS = VaultSigns(
     commands=r"(^|[ /])(vault|bao) server",
     variables={"ca.crt": ("VAULT_CACERT", "BAO_CACERT"), "url": ("VAULT_ADDR", "BAO_ADDR")},
     products=(
-        Product("vault-helm", f"{NAME}=vault,component=server", (INSTANCE, NAME), ("component",)),
-        Product("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
+        Installer("vault-helm", f"{NAME}=vault,component=server", (INSTANCE, NAME), ("component",)),
+        Installer("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
     ),
 )
 _SEALED = r"(?<![\w-])sealed(?![\w-])"
 """Vault's own word for that state, in its errors and as a server's role, but not within a name."""
-_TO_UNSEAL_ITSELF = (
+AUTO_UNSEAL_FIX = (
     "plan a migration to auto-unseal, which needs the unseal keys, a restart of every server and a short outage; "
     "for a test, after_start can name a command that unseals it"
 )
 
 
-def _seal_type(status: Mapping[str, Any]) -> str:
+def seal_type(status: Mapping[str, Any]) -> str:
     """Return the seal in `sys/seal-status`. Older servers report the type of their recovery keys, which is shamir."""
     return "auto-unseal" if status["type"] == "shamir" and status.get("recovery_seal") else str(status["type"])
 
@@ -121,7 +121,7 @@ class VaultAdvice(Advice):
         if settings.get("seal") == "shamir" and Cause.SEALED in self.causes(failure):
             yield _Likely(
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
-                f"Unseal it, and {_TO_UNSEAL_ITSELF}.",
+                f"Unseal it, and {AUTO_UNSEAL_FIX}.",
             )
 
 

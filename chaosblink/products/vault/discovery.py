@@ -45,13 +45,13 @@ def clusters(url: Url) -> list[Cluster]:
 
 def cluster_id(servers: Vault, instance: Instance) -> str:
     """Return the id that an unsealed server tells everybody."""
-    return str(servers._request(instance, "sys/seal-status").get("cluster_id", ""))
+    return str(servers.request(instance, "sys/seal-status").get("cluster_id", ""))
 
 
 def members(servers: Vault, answering: list[Instance]) -> list[Member]:
     """Return Raft's voters."""
     token = servers.service.value(ADMIN_TOKEN) or servers.service.value("token")
-    known = servers._request(answering[0], RAFT, token)["data"]["config"]["servers"]
+    known = servers.request(answering[0], RAFT, token)["data"]["config"]["servers"]
     return [Member(each["node_id"], _place(each["address"])[0]) for each in known if each["voter"]]
 
 

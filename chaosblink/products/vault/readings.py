@@ -17,7 +17,7 @@ from chaosblink.components import certificate_rule
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Instance, instance_at, one_line
 from chaosblink.products.vault.description import ADMIN_TOKEN
-from chaosblink.products.vault.server import Vault, _place
+from chaosblink.products.vault.server import Vault, client_address
 from chaosblink.products.vault.survey import RAFT
 from chaosblink.waiting import Timeout, until
 
@@ -46,7 +46,7 @@ class Member:
 
 
 def seal(vault: Vault, server: Instance) -> Any:
-    return vault._request(server, "sys/seal-status")
+    return vault.request(server, "sys/seal-status")
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ def members(vault: Vault, leader: Instance) -> list[Member]:
         health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
     others = [one for one in vault.instances() if one != leader]
     for each in (each for each in configured if not each["leader"]):
-        listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *_place(each))
+        listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *client_address(each))
         its = health.get(each["node_id"], {})
         is_lost = bool(its) and not its["healthy"] and not _RECENT.fullmatch(its["last_contact"])
         name = listed.name if listed and listed != leader else ""
@@ -107,7 +107,7 @@ def _heard(vault: Vault, leader: Instance) -> set[str]:
     """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
     with suppress(NotChecked, ValueError, KeyError):
         nodes = _with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
-        since = vault._request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
+        since = vault.request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
         fresh = (x for x in nodes if x["last_echo"] and datetime.fromisoformat(x["last_echo"]).timestamp() > since)
         return {each["cluster_address"].partition("//")[2] for each in fresh}
     return set()
@@ -122,7 +122,7 @@ def reaches(index: int, vault: Vault, standby: Instance) -> bool:
     """Return whether Raft's log arrives. A standby that the leader cannot connect to still sends its heartbeats."""
 
     def has_it() -> bool:
-        return bool(vault._request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
+        return bool(vault.request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
 
     with suppress(Timeout):
         return until(has_it, _CATCHES_UP_S, f"{standby.name} has the leader's log", every=0.2)
@@ -148,9 +148,9 @@ def certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | 
 
 def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
     has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
-    token = vault._admin_token(leader) if has_own else vault.service.value("token")
+    token = vault.admin_token(leader) if has_own else vault.service.value("token")
     try:
-        return vault._request(leader, path, token)["data"]
+        return vault.request(leader, path, token)["data"]
     except ValueError as error:
         if str(error) != "status:403":
             raise

@@ -28,7 +28,7 @@ from chaosblink.discovery.members import is_tied_to
 from chaosblink.instances import authority
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood
-from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, _seal_type
+from chaosblink.products.vault.description import AUTO_UNSEAL_FIX, seal_type
 from chaosblink.products.vault.readings import AUTOPILOT, Member, seal
 
 _KILL = "vault-leader-kill"
@@ -132,12 +132,12 @@ def _command(servers: Servers, verb: str, *arguments: str) -> str:
     TAKEOVER,
     "A server that restarts is unsealed again",
     effect="a killed server stays sealed until you unseal it",
-    fix=_TO_UNSEAL_ITSELF,
+    fix=AUTO_UNSEAL_FIX,
     experiment=_KILL,
     step=Step.REJOIN,
 )
 def auto_unseal(servers: Servers) -> Found:
-    kinds = set(map(_seal_type, servers.each(seal).values()))
+    kinds = set(map(seal_type, servers.each(seal).values()))
     for kind in sorted(kinds - {"shamir", "static"}):
         yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({kind})")
     if "shamir" in kinds and AFTER_START not in servers.entry:

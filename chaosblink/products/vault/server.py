@@ -95,12 +95,12 @@ class Vault(Server):
             return super().replication(led)
         [leader] = led
         try:
-            state = self._request(leader, "sys/storage/raft/autopilot/state", self._admin_token(leader))["data"]
+            state = self.request(leader, "sys/storage/raft/autopilot/state", self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
             self._token = ""
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
-        ids = {self.known.name_of(self.name, *_place(server)): key for key, server in servers.items()}
+        ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
         found = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
         return Findings([] if found.ok else [found.why], found.why)
 
@@ -108,7 +108,7 @@ class Vault(Server):
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
         [leader] = [one for one, answer in self.answers().items() if answer.role == self.leading]
         token = self.service.value(ADMIN_TOKEN) or self.service.value("token")
-        raft = self._request(leader, "sys/config/state/sanitized", token)["data"]["storage"].get("raft", {})
+        raft = self.request(leader, "sys/config/state/sanitized", token)["data"]["storage"].get("raft", {})
         if raft.keys() <= {"max_entry_size"}:  # older versions show nothing else
             return []
         return [raft_wait(1000 * float(raft.get("performance_multiplier") or USUAL_MULTIPLIER))]
@@ -121,14 +121,14 @@ class Vault(Server):
         except Exception:  # the HTTP client raises its own types
             return ""
 
-    def _admin_token(self, leader: Instance) -> str:
+    def admin_token(self, leader: Instance) -> str:
         self._token = self._token or self.service.value(ADMIN_TOKEN)
         if not self._token:
             role = json.dumps({name: self.service.value(name) for name in ("role_id", "secret_id")}).encode()
-            self._token = self._request(leader, "auth/approle/login", body=role)["auth"]["client_token"]
+            self._token = self.request(leader, "auth/approle/login", body=role)["auth"]["client_token"]
         return self._token
 
-    def _request(self, server: Instance, path: str, token: str = "", body: bytes | None = None) -> Any:
+    def request(self, server: Instance, path: str, token: str = "", body: bytes | None = None) -> Any:
         """Return a server's JSON; ValueError with the status if it refuses."""
         headers = (("x-vault-token", token),) if token else ()
         reply = self.ask(server, Http(f"/v1/{path}", self.asks(self.known).host, body, headers))
@@ -149,7 +149,7 @@ def raft_wait(timeout_ms: float) -> Wait:
     )
 
 
-def _place(server: dict[str, Any]) -> tuple[str, int]:
+def client_address(server: dict[str, Any]) -> tuple[str, int]:
     """Return the host and port of a server in autopilot's state, whose ids need not be the servers' names.
 
     The state has the cluster's port, which by default is one above that for clients.

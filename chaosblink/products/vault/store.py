@@ -21,7 +21,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.description import _seal_type
+from chaosblink.products.vault.description import seal_type
 from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, VaultRoute, folder
 from chaosblink.waiting import Timeout, until
 
@@ -200,7 +200,7 @@ class Vault(Store):
         voters = "not readable with this token"
         if raft.is_success:
             voters = str(sum(server["voter"] for server in raft.json()["data"]["config"]["servers"]))
-        return {"storage": str(seal.get("storage_type", "unknown")), "seal": _seal_type(seal), "voters": voters}
+        return {"storage": str(seal.get("storage_type", "unknown")), "seal": seal_type(seal), "voters": voters}
 
     def clean(self, leader: Instance) -> None:
         self._delete(leader, list(self.position(leader)))

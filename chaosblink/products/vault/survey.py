@@ -14,7 +14,7 @@ from chaosblink.components.questions import Http
 from chaosblink.components.server import Server
 from chaosblink.components.signs import ASKS_WITHIN_S, Door, Guess, Members, Told
 from chaosblink.instances import Instance, authority, instance_at
-from chaosblink.products.vault.description import ADMIN_TOKEN, _seal_type
+from chaosblink.products.vault.description import ADMIN_TOKEN, seal_type
 
 RAFT = "sys/storage/raft/configuration"
 NO_FAILOVER = "its storage ({storage}) has no high availability, so no other server can take over; use Raft"
@@ -46,7 +46,7 @@ def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
         leads=not seal["sealed"],  # a standby passes writes on
         settings={"host": Guess(host, "a guess: a name that is in every server's certificate")} if host else {},
         unsupported=_mode(seal, leader),
-        line=UNSEAL if _seal_type(seal) == "shamir" else "",
+        line=UNSEAL if seal_type(seal) == "shamir" else "",
         note="it is sealed: unseal it" if seal["sealed"] else "",
     )
 

@@ -8,7 +8,7 @@ from typing import Any
 from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, NotUnderstood, Servers, Step, Unexamined, rule
 from chaosblink.products.vault import readings
 from chaosblink.products.vault import settings as vault_settings
-from chaosblink.products.vault.description import _seal_type
+from chaosblink.products.vault.description import seal_type
 from chaosblink.products.vault.readings import CONFIGURATION, HA_STATUS, Optional
 from chaosblink.products.vault.survey import RAFT
 
@@ -34,7 +34,7 @@ def understood(servers: Servers) -> Found:
     for one, its in (*seals.items(), *((one, its.said) for one, its in health.items())):
         yield from (NotUnderstood(name, one, why) for name, why in vault_settings.in_status(its).items())
     yield from _differing("version", [its["version"] for its in seals.values()])
-    yield from _differing("seal", [_seal_type(its) for its in seals.values()])
+    yield from _differing("seal", [seal_type(its) for its in seals.values()])
     if (
         health
         and max(x.least_ahead_s for x in health.values()) - min(x.most_ahead_s for x in health.values()) > _MOST_SKEW_S

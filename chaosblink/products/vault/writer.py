@@ -92,7 +92,7 @@ LEADER_WITHIN = aiohttp.ClientTimeout(total=2)
 """How long a Vault server may take to say whether it leads."""
 
 
-class Answered(Exception):
+class ErrorStatus(Exception):
     """Vault answered with a status other than 2xx."""
 
     def __init__(self, status: int) -> None:
@@ -110,12 +110,12 @@ def _own_words(body: bytes) -> str:
 
 def is_certain(error: BaseException) -> bool:
     """Whether an error proves that the write did not and will not happen."""
-    return isinstance(error, Answered) and error.status in STATUSES
+    return isinstance(error, ErrorStatus) and error.status in STATUSES
 
 
 def reason(error: BaseException) -> str:
     """Return a short name: the status, or what happened to the connection."""
-    if isinstance(error, Answered):
+    if isinstance(error, ErrorStatus):
         return str(error)
     if isinstance(error, TimeoutError):
         return "deadline"
@@ -136,16 +136,16 @@ def folder(run: str) -> str:
 
 
 async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
-    """Return a token for the AppRole files; `Answered` or an aiohttp error on failure."""
+    """Return a token for the AppRole files; `ErrorStatus` or an aiohttp error on failure."""
     if route.token_file:
         return secret(route.token_file)
     async with client.post(url(route, "auth/approle/login"), json=route.role(), **_certified(route)) as answer:
         if answer.status != 200:
-            raise Answered(answer.status)
+            raise ErrorStatus(answer.status)
         return str((await answer.json())["auth"]["client_token"])
 
 
-def _newer_token(route: VaultRoute, refused: str) -> str:
+def newer_token(route: VaultRoute, refused: str) -> str:
     """Return the token that has replaced a refused one in its file; empty if there is none."""
     return rotation.renewed(route.token_file, refused, str.strip)
 
@@ -187,7 +187,7 @@ class VaultPath:
             way = self._search.order()[0]
             try:
                 self._token = await log_in(self._clients[way], way)
-            except (aiohttp.ClientError, Answered, OSError):
+            except (aiohttp.ClientError, ErrorStatus, OSError):
                 await asyncio.sleep(0.5)
 
     async def operate(self, attempt: Attempt) -> None:
@@ -216,13 +216,13 @@ class VaultPath:
             trace_request_ctx=attempt,
         ) as answer:
             body = await answer.read()
-            if answer.status == 403 and (newer := _newer_token(self._route, headers["X-Vault-Token"])):
+            if answer.status == 403 and (newer := newer_token(self._route, headers["X-Vault-Token"])):
                 self._token = newer
                 await self._write(client, attempt, way, direct)
                 return
             if not 200 <= answer.status < 300:
                 attempt.said = quotes.safe(_own_words(body), [headers.get("X-Vault-Token", "")])
-                raise Answered(answer.status)
+                raise ErrorStatus(answer.status)
             attempt.server = answer.headers.get("X-Vault-Raft-Node-ID", answer.headers.get("X-Served-By", ""))
 
     async def close(self) -> None:

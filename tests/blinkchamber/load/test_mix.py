@@ -13,7 +13,7 @@ from types import ModuleType
 
 import pytest
 
-from chaosblink.products.identity.login import Answer, LoginFailed, Person, Tokens
+from chaosblink.products.identity.login import LoginFailed, Person, Response, Tokens
 
 
 def _load(name: str) -> ModuleType:
@@ -34,8 +34,8 @@ PERSON = Person("ada", "pw", "service-token")
 TOKENS = Tokens("a", "i", "7", "r1")
 
 
-def answer(status: int = 200, **body: object) -> Answer:
-    return Answer(status, {}, json.dumps(body).encode())
+def answer(status: int = 200, **body: object) -> Response:
+    return Response(status, {}, json.dumps(body).encode())
 
 
 @pytest.mark.parametrize("name", ["everyday", "logins"])
@@ -59,8 +59,8 @@ def test_a_renewal_must_rotate_the_refresh_token() -> None:
         (answer(access_token="b", refresh_token="r1"), "refresh:not-rotated"),
         (answer(access_token="b"), "refresh:no-tokens"),
         (answer(400, error="invalid_grant"), "refresh:400"),
-        (Answer(200, {}, b"<html>"), "refresh:no-json"),
-        (Answer(200, {}, b"[]"), "refresh:no-json"),
+        (Response(200, {}, b"<html>"), "refresh:no-json"),
+        (Response(200, {}, b"[]"), "refresh:no-json"),
     ):
         with pytest.raises(LoginFailed, match=why):
             requests.renewed(given, TOKENS)

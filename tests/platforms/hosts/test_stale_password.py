@@ -128,5 +128,5 @@ def test_a_refusal_spares_other_passwords_and_servers_that_have_accepted_it():
 
 def test_the_wait_for_a_turn_does_not_count_against_a_server(monkeypatch):
     monkeypatch.setattr(passwords, "longest_wait_s", lambda: 60)
-    calls = rules._Calls(within_s=-30)
+    calls = rules.SharedCalls(within_s=-30)
     assert calls.result(calls.start(lambda: log_in(1, []))) == ""

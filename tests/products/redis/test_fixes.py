@@ -68,7 +68,7 @@ def test_a_master_keeps_its_memory_limit(hardened, tmp_path):
 
 
 def test_a_server_without_a_file_does_not_keep_the_others_from_saving():
-    step = check._saved({"config_file": "redis.conf"}, {"config_file": ""})
+    step = check.how_to_save({"config_file": "redis.conf"}, {"config_file": ""})
     assert ("`CONFIG REWRITE`" in step, "start command" in step) == (True, True)
 
 

@@ -18,7 +18,7 @@ import psutil
 import pytest
 import redis
 
-from chaosblink.components.rules import LOSS, _Calls, rule
+from chaosblink.components.rules import LOSS, SharedCalls, rule
 from chaosblink.system import plugins
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -368,7 +368,7 @@ def test_questions_that_wait_for_a_core_get_more_time():
     with subprocess.Popen(["sh", "-c", "while :; do :; done"]) as rival:
         try:
             os.sched_setaffinity(rival.pid, core)
-            calls = _Calls(1)
+            calls = SharedCalls(1)
             assert calls.result(calls.start(calls.fairly, starved)) == "answered"
         finally:
             rival.kill()

@@ -102,8 +102,8 @@ def test_a_non_voter_does_not_stand_in_for_a_dead_voter(tmp_path, monkeypatch):
     def like_an_older_server(vault, server, path, *more):
         return request(vault, server, path, *more) | ({"type": "shamir"} if path == "sys/seal-status" else {})
 
-    request, entries = Vault._request, {"vault": {"without": ["v3"], "service": "127.0.0.1:$closed"}}
-    monkeypatch.setattr(Vault, "_request", like_an_older_server)
+    request, entries = Vault.request, {"vault": {"without": ["v3"], "service": "127.0.0.1:$closed"}}
+    monkeypatch.setattr(Vault, "request", like_an_older_server)
     with VaultCluster(tmp_path, servers=4, non_voters=["v4"], then=["v3: kill"], entries=entries).running() as servers:
         rules = Rules(tmp_path, servers.content())
         found = rules.until("vault-quorum", "fail")

@@ -18,7 +18,7 @@ _SLOW = "it can delay a failover for minutes"
 
 
 @dataclass(frozen=True)
-class Known:
+class SettingsTable:
     """What is known about one product's settings. A name that is in none of the fields is not understood."""
 
     names: str
@@ -57,7 +57,7 @@ _RESTORES = (
 )
 """One call of a usual program, or of Spilo's script. Like any other, it returns only while the archive answers."""
 _BLOCKS_REPLAY = 0, 1000 * 10 * _SLOW_S, "a long query can hold up the replay, and with it a promotion"
-POSTGRESQL = Known(
+POSTGRESQL = SettingsTable(
     # judged
     "synchronous_commit synchronous_standby_names recovery_min_apply_delay recovery_target recovery_target_name "
     "recovery_target_time recovery_target_xid recovery_target_lsn primary_conninfo primary_slot_name "
@@ -81,7 +81,7 @@ POSTGRESQL = Known(
     },
 )
 
-PATRONI_DYNAMIC = Known(
+PATRONI_DYNAMIC = SettingsTable(
     # judged
     "pause maximum_lag_on_failover check_timeline synchronous_mode synchronous_mode_strict synchronous_node_count "
     "postgresql "
@@ -94,7 +94,7 @@ PATRONI_DYNAMIC = Known(
     | dict.fromkeys(("primary_start_timeout", "master_start_timeout"), (0, 300, _SLOW)),
     only={"standby_cluster": ("", "Patroni then demotes its leader")},
 )
-PATRONI_POSTGRESQL = Known(
+PATRONI_POSTGRESQL = SettingsTable(
     # judged, some of them through the running server
     "use_pg_rewind remove_data_directory_on_diverged_timelines remove_data_directory_on_rewind_failure callbacks "
     "parameters recovery_conf custom_conf pg_hba listen connect_address "
@@ -108,7 +108,7 @@ PATRONI_POSTGRESQL = Known(
     },
 )
 """The section `postgresql`, of the dynamic configuration or of patroni.yml."""
-PATRONI_STATUS = Known(
+PATRONI_STATUS = SettingsTable(
     # judged
     "role xlog timeline tags pause watchdog_failed dcs_last_seen postmaster_start_time replication replication_state "
     "sync_standby quorum_standby members "
@@ -128,7 +128,7 @@ _REPMGR_WAITS = (
     "monitor_interval_secs reconnect_interval election_rerun_interval sibling_nodes_disconnect_timeout "
     "promote_check_interval promote_delay failover_delay"
 )
-REPMGR = Known(
+REPMGR = SettingsTable(
     # judged, some of them through the node's record
     "failover promote_command follow_command service_promote_command failover_validation_command node_id node_name "
     "conninfo priority location use_replication_slots reconnect_attempts event_notification_command data_directory "

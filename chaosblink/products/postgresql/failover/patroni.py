@@ -12,7 +12,7 @@ from functools import cached_property
 
 from chaosblink.components.rules import Assumed, Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.description import PATRONI, STANDBYS
+from chaosblink.products.postgresql.description import PATRONI, SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import etcd, known
 from chaosblink.products.postgresql.failover.apis import Address, PatroniPages, addresses
 from chaosblink.products.postgresql.failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
@@ -197,7 +197,9 @@ class Patroni(Manager):
             return None
         voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS]
         if self._is_quorum and voters:
-            needed = len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[STANDBYS]).needed + 1
+            needed = (
+                len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed + 1
+            )
             votes = sum(not self._limitation(one) and self.name_of(one) in voters for one in self.standbys)
             fix = "give each standby that may not lead the tag nosync, and reload Patroni there"
             return Finding(f"gets {votes} of the {needed} votes that it needs", fix) if votes < needed else None
@@ -278,7 +280,7 @@ class Patroni(Manager):
 
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         if not self._is_synchronous:
-            fix = f"let Patroni's synchronous_mode manage it, and remove {STANDBYS} from the parameters"
+            fix = f"let Patroni's synchronous_mode manage it, and remove {SYNC_STANDBY_NAMES} from the parameters"
             found = super().why_commits_hang(successor)
             return found and found._replace(fix=f"add a standby that it names, or {fix}")
         if self._would_hang:

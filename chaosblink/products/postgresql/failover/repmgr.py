@@ -87,13 +87,16 @@ class _NodeReader:
     database: str
 
     def __call__(self, servers: Postgresql, server: Instance) -> _Node:
-        user, _, password = readings._strongest(servers)
+        user, _, password = readings.strongest_account(servers)
         try:
-            with readings._reading(servers, server, (user, self.database, password)) as link:
-                [daemon], records = readings._rows(link, _DAEMON), readings._rows(link, "SELECT * FROM repmgr.nodes")
+            with readings.read_only_transaction(servers, server, (user, self.database, password)) as link:
+                [daemon], records = (
+                    readings.query_rows(link, _DAEMON),
+                    readings.query_rows(link, "SELECT * FROM repmgr.nodes"),
+                )
                 by_id = {row["node_id"]: row for row in records}
                 paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
-                reads_files = bool(readings._rows(link, ALLOWED, [READ_FILE]))
+                reads_files = bool(readings.query_rows(link, ALLOWED, [READ_FILE]))
                 path, conf = server_files.repmgr_conf(servers._target, server, link, reads_files, *paths)
                 if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
                     daemon["id"] = int(conf["node_id"])
@@ -126,19 +129,19 @@ def _is_usual(name: str, command: str) -> bool:
 def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Yield each command whose program, script or repmgr.conf does not exist, and a wrong data_directory."""
     with suppress(NotChecked, KeyError):
-        if readings._rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
+        if readings.query_rows(link, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
             yield "data_directory", version
     for name in _COMMANDS:
         words = _words(conf.get(name, ""))
         takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
         if (bare := re.match(r"[a-z][\w.-]*(?=\s|$)", conf.get(name, ""))) and not _OF_THE_SHELL.fullmatch(bare[0]):
             with suppress(NotChecked):
-                if readings._rows(link, _OFF_THE_PATH, bare[0]):
+                if readings.query_rows(link, _OFF_THE_PATH, bare[0]):
                     yield name, f"{bare[0]} on repmgrd's PATH"
         for before, path in zip(["", *words], words, strict=False):
             if before in ("", takes) and re.fullmatch(r"/[\w./-]+", path):
                 with suppress(NotChecked):
-                    if readings._rows(link, _IS_MISSING, path):
+                    if readings.query_rows(link, _IS_MISSING, path):
                         yield name, path
 
 

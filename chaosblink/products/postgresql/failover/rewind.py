@@ -48,10 +48,10 @@ class Rewind:
 
 def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
     """Return None if the file is not found, or has a form of its own."""
-    account, _, password = readings._strongest(servers)
+    account, _, password = readings.strongest_account(servers)
     with (
         suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
-        readings._reading(servers, server, (account, "postgres", password)) as link,
+        readings.read_only_transaction(servers, server, (account, "postgres", password)) as link,
     ):
         if not (section := _section(link)):
             return None
@@ -61,7 +61,7 @@ def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
         user = section.get("authentication", {}).get("rewind", {}).get("username")
         if not user or section.get("database", "postgres") != "postgres":  # the rights there are not read
             return found
-        if not (roles := readings._rows(link, _ROLE, _FUNCTIONS, user)):
+        if not (roles := readings.query_rows(link, _ROLE, _FUNCTIONS, user)):
             return replace(found, user=user, lacks="a role that may log in")
         denied = ", ".join(roles[0]["denied"])
         return replace(found, user=user, lacks=denied and f"EXECUTE on {denied}")
@@ -72,7 +72,7 @@ def _section(link: Connection) -> Row:
     """Return the section `postgresql` of the file that names this server's data directory."""
     for place in _PLACES:
         with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
-            for file in readings._rows(link, _FILE, place):
+            for file in readings.query_rows(link, _FILE, place):
                 section = yaml_files.load(file["text"])["postgresql"]
                 if PurePosixPath(section["data_dir"]) == PurePosixPath(file["data"]):
                     return dict(section)

@@ -22,7 +22,7 @@ from chaosblink.components.rules import (
 )
 from chaosblink.discovery.members import is_own_address, is_tied_to
 from chaosblink.products.postgresql import pgbouncer
-from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover.patroni import Patroni
 from chaosblink.products.postgresql.failover.repmgr import Repmgr
 from chaosblink.products.postgresql.failover.takeover import Manager
@@ -151,7 +151,7 @@ def understood(servers: Servers) -> Found:
     SUCCESSOR,
     "A new primary has enough standbys for its commits",
     effect="commits will hang until the old primary is back",
-    fix=f"have enough standbys, list all of that server's peers in its {STANDBYS}, and run {RELOAD} there",
+    fix=f"have enough standbys, list all of that server's peers in its {SYNC_STANDBY_NAMES}, and run {RELOAD} there",
     experiment=KILL,
     step=Step.COMMIT,
 )

@@ -12,11 +12,11 @@ from psycopg.conninfo import conninfo_to_dict
 from chaosblink.components import names
 from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, NotUnderstood, Servers, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.description import STANDBYS
+from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import known
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.readings import HBA, IN_TURN, RELOAD, Row, State, application, state
-from chaosblink.products.postgresql.server import _why_asynchronous
+from chaosblink.products.postgresql.server import why_asynchronous
 
 CAUGHT_UP = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
@@ -129,23 +129,23 @@ class Manager:
 
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         """Return why a server would lack synchronous standbys after its promotion."""
-        wanted = StandbyNames.of(self.state(successor).settings[STANDBYS])
+        wanted = StandbyNames.of(self.state(successor).settings[SYNC_STANDBY_NAMES])
         others = [one for one in self.standbys if one != successor] if wanted.needed else []
         left = self.servers.unlisted + (len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others)))
-        if left >= wanted.needed or _why_asynchronous(self.servers.read(application, successor)):
+        if left >= wanted.needed or why_asynchronous(self.servers.read(application, successor)):
             return None
-        return Finding(f"{STANDBYS} of {successor.name} waits for {wanted.needed}, but it would have {left}")
+        return Finding(f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {left}")
 
     def loses_nothing(self) -> bool:
         """Return whether every commit waits for at least one candidate."""
         settings = self.servers.read(application, self.servers.leader)
-        wanted = StandbyNames.of(settings[STANDBYS])
+        wanted = StandbyNames.of(settings[SYNC_STANDBY_NAMES])
         others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
         with suppress(NotChecked):
             for name in map(self.name_of, self.candidates):
                 if name in others:
                     others.remove(name)
-        return not _why_asynchronous(settings) and wanted.count(others) < wanted.needed
+        return not why_asynchronous(settings) and wanted.count(others) < wanted.needed
 
     def to_synchronous(self) -> str:
         """Return how to make commits wait for a standby. It has a command only if one standby may then fail."""
@@ -158,11 +158,12 @@ class Manager:
         others = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
         if shared := [name for name in found if name.lower() in others]:
             return f"first give the archiver or subscriber that streams as {shared[0]} an application_name of its own"
-        if restart := self.state(self.servers.leader).on_command_line(STANDBYS):
+        if restart := self.state(self.servers.leader).on_command_line(SYNC_STANDBY_NAMES):
             return restart
         listed = ", ".join(f'"{name}"' for name in dict.fromkeys(found))
         return (
-            f"unless a chart or an operator owns the setting, run `ALTER SYSTEM SET {STANDBYS} = 'ANY 1 ({listed})';` "
+            "unless a chart or an operator owns the setting, "
+            f"run `ALTER SYSTEM SET {SYNC_STANDBY_NAMES} = 'ANY 1 ({listed})';` "
             f"and {RELOAD} on {self.servers.leader.name}; commits then hang while all of those standbys are down. "
             "Give each standby such a list of its peers, and reload it, or commits will not wait after a failover"
         )

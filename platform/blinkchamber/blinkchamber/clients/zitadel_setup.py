@@ -21,7 +21,7 @@ from blinkchamber.clients.credentials import PATH
 from blinkchamber.components import identity, vault
 from chaosblink.components import https
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, Tokens, login, value_of
+from chaosblink.products.identity.login import LoginFailed, Person, Request, Response, Tokens, login, value_of
 from chaosblink.products.identity.sessions import introspect
 from chaosblink.waiting import Timeout, until
 
@@ -142,9 +142,9 @@ class _Administrator:
             tokens: Tokens = done.value
             return tokens
 
-    def _send(self, request: Request) -> Answer:
+    def _send(self, request: Request) -> Response:
         answer = self._zitadel.request(request.method, request.target, headers=request.headers, content=request.body)
-        return Answer(answer.status_code, answer.headers, answer.content)
+        return Response(answer.status_code, answer.headers, answer.content)
 
     def _add(self, procedure: str, **body: Any) -> None:
         with suppress(Exists):

@@ -11,7 +11,7 @@ from pathlib import Path
 from blinkchamber.chart.chart_names import kind_cache
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.own_chart.planning import Plan
-from chaosblink.conformance.charts.objects import text
+from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
 
@@ -37,7 +37,7 @@ class Images:
         given = {full_name(name) for one in plan.request.images for name in _names_in(one)}
         recipes = {"suite": "suite"}
         for box in boxes:
-            name, policy = full_name(text(box.spec, "image")), text(box.spec, "imagePullPolicy")
+            name, policy = full_name(text_at(box.spec, "image")), text_at(box.spec, "imagePullPolicy")
             if (ours := _BUILT_HERE.fullmatch(name)) and name not in given:
                 file = plan.renderer.path / "images" / f"{ours[1]}.Containerfile"
                 recipes[ours[1]] = str(file) if file.is_file() else ours[1]

@@ -18,7 +18,7 @@ from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
 from blinkchamber.own_chart.planning import DEFINITION, Plan
 from blinkchamber.own_chart.watching import Progress, Watch
 from chaosblink.conformance.charts.helm import program
-from chaosblink.conformance.charts.objects import at, each, listed, text, texts
+from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing
@@ -91,11 +91,11 @@ class Installation:
     def admit_suite(self) -> None:
         """Let the suite's clients reach the pods that the chart's NetworkPolicies shield."""
         policies = self.watch.listed(_NETWORKING, "networkpolicies")
-        shielding = [one for one in policies if "Ingress" in listed(one, "spec", "policyTypes")]
+        shielding = [one for one in policies if "Ingress" in list_at(one, "spec", "policyTypes")]
         suite = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": names.NAMESPACE}}}
         for index, one in enumerate(shielding):
             metadata = {"name": f"chaosblink-{index}", "namespace": one["metadata"]["namespace"]}
-            spec = {"podSelector": at(one, "spec", "podSelector"), "ingress": [{"from": [suite]}]}
+            spec = {"podSelector": mapping_at(one, "spec", "podSelector"), "ingress": [{"from": [suite]}]}
             twin = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
             Applier(self.kind.api).apply([twin])
             self.note("Further NetworkPolicies let the suite's clients in.")
@@ -187,12 +187,12 @@ class Installation:
     def _uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
         """Replace the pods that lack Vault's agent because they were made before its injector was ready."""
         injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and ready(pod)]
-        times = [one for pod in injectors for one in each(pod, "status", "conditions") if one["type"] == "Ready"]
+        times = [one for pod in injectors for one in mappings_at(pod, "status", "conditions") if one["type"] == "Ready"]
         since = min((_seconds(one["lastTransitionTime"]) for one in times), default=None)
         for metadata in (
-            pod["metadata"] for pod in seen.pods if text(pod, "status", "phase") in ("Pending", "Running")
+            pod["metadata"] for pod in seen.pods if text_at(pod, "status", "phase") in ("Pending", "Running")
         ):
-            said = texts(metadata, "annotations")
+            said = texts_at(metadata, "annotations")
             if since is None or said.get(_INJECT) != "true" or _INJECTED in said or not metadata.get("ownerReferences"):
                 continue
             if _seconds(metadata["creationTimestamp"]) < since + _INJECTS_AFTER_S:
@@ -205,8 +205,8 @@ class Installation:
     def _operated(self, seen: Snapshot) -> Iterator[Awaited]:
         """Yield the workloads for which an operator has not yet made all pods."""
         for pods in (one for one in self.plan.release.workloads if one.operated):
-            own = pods.labels.items() - texts(pods.operated, "metadata", "labels").items()
-            made = [pod for pod in seen.pods if own <= texts(pod, "metadata", "labels").items()]
+            own = pods.labels.items() - texts_at(pods.operated, "metadata", "labels").items()
+            made = [pod for pod in seen.pods if own <= texts_at(pod, "metadata", "labels").items()]
             if len(made) < pods.replicas:
                 yield Awaited(str(pods), Why.STARTING, f"its operator has made {len(made)} of {pods.replicas} pods")
 

@@ -9,7 +9,16 @@ from typing import Any, NamedTuple
 import psutil
 from kubernetes.utils import parse_quantity
 
-from chaosblink.conformance.charts.objects import at, each, flattened, listed, number, plain, text, texts
+from chaosblink.conformance.charts.objects import (
+    as_text,
+    flattened,
+    int_at,
+    list_at,
+    mapping_at,
+    mappings_at,
+    text_at,
+    texts_at,
+)
 from chaosblink.conformance.charts.release import Release, Workload
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -78,16 +87,16 @@ def _requested(pods: Workload) -> Size:
     """Return what the scheduler reserves for one pod. A limit without a request counts as one."""
 
     def amount(resources: dict[str, Any], key: str) -> float:
-        written = text(resources, "requests", key) or text(resources, "limits", key) or "0"
+        written = text_at(resources, "requests", key) or text_at(resources, "limits", key) or "0"
         try:
             return float(parse_quantity(written))
         except ValueError:
             raise PlatformError(f"{pods} requests {written[:20]!r} of {key}, which is no quantity") from None
 
     def total(key: str) -> float:
-        own = sum(amount(at(box.spec, "resources"), key) for box in pods.containers)
-        own += amount(at(pods.operated, "spec", "resources"), key)
-        return max([own, *(amount(at(box.spec, "resources"), key) for box in pods.init_containers)])
+        own = sum(amount(mapping_at(box.spec, "resources"), key) for box in pods.containers)
+        own += amount(mapping_at(pods.operated, "spec", "resources"), key)
+        return max([own, *(amount(mapping_at(box.spec, "resources"), key) for box in pods.init_containers)])
 
     return Size(total("cpu"), total("memory") / 2**30)
 
@@ -109,36 +118,40 @@ def _left_over(servers: list[Workload], free: list[Size]) -> Workload | None:
 
 def _admits(neighbours: list[Workload], pods: Workload) -> bool:
     # The suite's node stays empty, and a spread over hosts counts it.
-    spreads = [one for one in each(pods.spec, "topologySpreadConstraints") if text(one, "topologyKey") == _HOST]
-    for spread in (one for one in spreads if text(one, "whenUnsatisfiable") != "ScheduleAnyway"):
-        if sum(_selects(pods, spread, other) for other in neighbours) >= number(spread, "maxSkew", default=1):
+    spreads = [
+        one for one in mappings_at(pods.spec, "topologySpreadConstraints") if text_at(one, "topologyKey") == _HOST
+    ]
+    for spread in (one for one in spreads if text_at(one, "whenUnsatisfiable") != "ScheduleAnyway"):
+        if sum(_selects(pods, spread, other) for other in neighbours) >= int_at(spread, "maxSkew", default=1):
             return False
     return not any(_avoids(pods, other) or _avoids(other, pods) for other in set(neighbours))
 
 
 def _avoids(pods: Workload, other: Workload) -> bool:
-    if pods is other and text(pods.operated, "spec", "affinity", "podAntiAffinityType") == "required":
+    if pods is other and text_at(pods.operated, "spec", "affinity", "podAntiAffinityType") == "required":
         return True
-    return any(_selects(pods, term, other) for term in each(pods.spec, "affinity", "podAntiAffinity", REQUIRED))
+    return any(_selects(pods, term, other) for term in mappings_at(pods.spec, "affinity", "podAntiAffinity", REQUIRED))
 
 
 def _selects(pods: Workload, term: dict[str, Any], other: Workload) -> bool:
-    is_near = other.namespace in (listed(term, "namespaces") or [pods.namespace])
-    return is_near and term.get("labelSelector") is not None and other.may_match(at(term, "labelSelector"))
+    is_near = other.namespace in (list_at(term, "namespaces") or [pods.namespace])
+    return is_near and term.get("labelSelector") is not None and other.may_match(mapping_at(term, "labelSelector"))
 
 
 def labels(release: Release, count: int) -> list[dict[str, str]]:
     """Return the labels of each node: those that pods select, and a zone of its own for each key of a topology."""
     wanted: dict[str, list[str]] = {}
     for pods in release.workloads:
-        for key, value in texts(pods.spec, "nodeSelector").items():
+        for key, value in texts_at(pods.spec, "nodeSelector").items():
             wanted.setdefault(key, []).append(value)
-        for term in each(pods.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
-            for one in (one for one in each(term, "matchExpressions") if text(one, "operator") in ("In", "Exists")):
-                wanted.setdefault(text(one, "key"), []).extend(map(plain, listed(one, "values")))
-        apart = each(pods.spec, "affinity", "podAntiAffinity", REQUIRED)
-        for one in (*apart, *each(pods.spec, "topologySpreadConstraints")):
-            wanted.setdefault(text(one, "topologyKey"), [])
+        for term in mappings_at(pods.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
+            for one in (
+                one for one in mappings_at(term, "matchExpressions") if text_at(one, "operator") in ("In", "Exists")
+            ):
+                wanted.setdefault(text_at(one, "key"), []).extend(map(as_text, list_at(one, "values")))
+        apart = mappings_at(pods.spec, "affinity", "podAntiAffinity", REQUIRED)
+        for one in (*apart, *mappings_at(pods.spec, "topologySpreadConstraints")):
+            wanted.setdefault(text_at(one, "topologyKey"), [])
     choices = {
         key: list(dict.fromkeys(values)) or [f"kind-{node + 1}" for node in range(count)]
         for key, values in wanted.items()
@@ -149,7 +162,7 @@ def labels(release: Release, count: int) -> list[dict[str, str]]:
 
 def storage_classes(release: Release) -> list[str]:
     """Return the storage classes that the chart names and does not make."""
-    specs = [spec for one in release.objects for spec in (one.spec, *each(one.spec, "volumeClaimTemplates"))]
+    specs = [spec for one in release.objects for spec in (one.spec, *mappings_at(one.spec, "volumeClaimTemplates"))]
     fields = [(path[-1], value) for spec in specs for path, value in flattened(spec)]
     named = {str(value) for key, value in fields if key in ("storageClassName", "storageClass") and value}
     return sorted(named - {one.name for one in release.every("StorageClass")})

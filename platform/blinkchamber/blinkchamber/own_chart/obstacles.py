@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from chaosblink.conformance.charts.objects import at, each, number, text
+from chaosblink.conformance.charts.objects import int_at, mapping_at, mappings_at, text_at
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.listing import ready
 
@@ -74,7 +74,7 @@ class Snapshot:
         """Return what has been reached. A restart, or a Job's next attempt, reaches nothing new."""
         found = {f"{_name(job)} {bool(_condition(job, 'Complete'))}" for job in self.jobs if _owner(job) != "CronJob"}
         for pod in self._lasting_pods():
-            found |= {f"{_name(pod)} {one['type']}" for one in each(pod, "status", "conditions") if _holds(one)}
+            found |= {f"{_name(pod)} {one['type']}" for one in mappings_at(pod, "status", "conditions") if _holds(one)}
             found |= {f"{_name(pod)} {box['name']}" for box in _boxes(pod) if box.get("imageID")}
         return found
 
@@ -84,15 +84,15 @@ class Snapshot:
             for pod in self.pods
             if _owner(pod) != "Job"
             and "deletionTimestamp" not in pod["metadata"]
-            and text(pod, "status", "phase") not in (("Succeeded", "Failed") if _owner(pod) else ("Succeeded",))
+            and text_at(pod, "status", "phase") not in (("Succeeded", "Failed") if _owner(pod) else ("Succeeded",))
         ]
 
     def _warning(self, reason: str, about: Json) -> str:
-        uid = text(about, "metadata", "uid")
+        uid = text_at(about, "metadata", "uid")
         fitting = [
-            one for one in self.warnings if (one.get("reason"), text(one, "involvedObject", "uid")) == (reason, uid)
+            one for one in self.warnings if (one.get("reason"), text_at(one, "involvedObject", "uid")) == (reason, uid)
         ]
-        return text(fitting[-1], "message") if fitting else ""
+        return text_at(fitting[-1], "message") if fitting else ""
 
     def _of_pod(self, pod: Json) -> Awaited | None:
         name = _name(pod)
@@ -101,7 +101,11 @@ class Snapshot:
         if trouble := next(filter(None, (_of_container(pod, box) for box in _boxes(pod))), None):
             return trouble
         if not pod["spec"].get("nodeName"):
-            said = [text(one, "message") for one in each(pod, "status", "conditions") if one["type"] == "PodScheduled"]
+            said = [
+                text_at(one, "message")
+                for one in mappings_at(pod, "status", "conditions")
+                if one["type"] == "PodScheduled"
+            ]
             why = "".join(said).partition(" preemption:")[0]
             return Awaited(name, Why.NO_NODE, f"no node takes it: {why}") if why else Awaited(name, Why.STARTING)
         if not _condition(pod, "PodReadyToStartContainers") and "not found" in (
@@ -109,7 +113,7 @@ class Snapshot:
         ):
             return Awaited(name, Why.LACKS, why)
         if not (running := [box for box in _boxes(pod) if "running" in box["state"] and not box["ready"]]):
-            is_pending = text(pod, "status", "phase") == "Pending"
+            is_pending = text_at(pod, "status", "phase") == "Pending"
             return Awaited(
                 name, Why.PULLING if is_pending else Why.STARTING, self._warning("FailedCreatePodSandBox", pod)
             )
@@ -118,13 +122,13 @@ class Snapshot:
 
     def _of_workloads(self) -> Iterator[Awaited]:
         for one in self.workloads:
-            status = at(one, "status")
-            wanted = number(status, "desiredNumberScheduled", default=number(one, "spec", "replicas", default=1))
-            good = number(status, "readyReplicas") + number(status, "numberReady")
-            exist = number(status, "replicas") + number(status, "currentNumberScheduled")
+            status = mapping_at(one, "status")
+            wanted = int_at(status, "desiredNumberScheduled", default=int_at(one, "spec", "replicas", default=1))
+            good = int_at(status, "readyReplicas") + int_at(status, "numberReady")
+            exist = int_at(status, "replicas") + int_at(status, "currentNumberScheduled")
             if good >= wanted:
                 continue
-            refused = text(_condition(one, "ReplicaFailure"), "message") or self._warning("FailedCreate", one)
+            refused = text_at(_condition(one, "ReplicaFailure"), "message") or self._warning("FailedCreate", one)
             if refused and not exist:
                 yield Awaited(_name(one), Why.REFUSED, f"it gets no pod: {refused}")
             elif exist < wanted or not any(_name(pod).startswith(_name(one)) and not ready(pod) for pod in self.pods):
@@ -135,12 +139,16 @@ class Snapshot:
             if _owner(job) == "CronJob" or _condition(job, "Complete") or job["spec"].get("suspend"):
                 continue
             name, uid = f"Job {_name(job)}", job["metadata"]["uid"]
-            own = [pod for pod in self.pods if uid in (one["uid"] for one in each(pod, "metadata", "ownerReferences"))]
-            own.sort(key=lambda pod: text(pod, "metadata", "creationTimestamp"), reverse=True)
+            own = [
+                pod
+                for pod in self.pods
+                if uid in (one["uid"] for one in mappings_at(pod, "metadata", "ownerReferences"))
+            ]
+            own.sort(key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True)
             troubles = [one for one in map(self._of_pod, own) if one and one.why.is_trouble]
             if failed := _condition(job, "Failed"):
                 log = troubles[0].container if troubles else None
-                yield Awaited(name, Why.FAILED, f"it has failed: {text(failed, 'message')}", log)
+                yield Awaited(name, Why.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
             elif troubles:
                 why = Why.JOB_RETRIES if troubles[0].why is Why.CRASHES else troubles[0].why
                 yield Awaited(name, why, troubles[0].detail, troubles[0].container)
@@ -155,19 +163,19 @@ class Snapshot:
 
 def _of_container(pod: Json, box: Json) -> Awaited | None:
     """Return the trouble of a container, if it has any."""
-    name, waiting, now = _name(pod), at(box, "state", "waiting"), at(box, "state", "terminated")
-    reason, message = text(waiting, "reason"), text(waiting, "message")
+    name, waiting, now = _name(pod), mapping_at(box, "state", "waiting"), mapping_at(box, "state", "terminated")
+    reason, message = text_at(waiting, "reason"), text_at(waiting, "message")
     if reason in _NO_IMAGE:
         why = Why.NO_IMAGE if _NEVER_PULLED.search(f"{reason} {message}") else Why.PULL_FAILS
         return Awaited(name, why, f"the image {box['image']} cannot be pulled: {message}")
     if reason in ("CreateContainerConfigError", "CreateContainerError"):
         return Awaited(name, Why.LACKS, message)
-    ended = now or at(box, "lastState", "terminated")
-    is_final = text(pod, "status", "phase") == "Failed" and now.get("exitCode")
+    ended = now or mapping_at(box, "lastState", "terminated")
+    is_final = text_at(pod, "status", "phase") == "Failed" and now.get("exitCode")
     if box["ready"] or not ended or not (is_final or box["restartCount"] >= _LOOP):
         return None
     cause = "is out of memory" if ended.get("reason") == "OOMKilled" else f"ends with exit code {ended['exitCode']}"
-    said = text(ended, "message") if ended.get("reason") == "StartError" else ""
+    said = text_at(ended, "message") if ended.get("reason") == "StartError" else ""
     why = Why.FAILED if is_final and not _owner(pod) else Why.CRASHES
     started = box["restartCount"] + 1
     failed = started - ("running" in box["state"])
@@ -183,11 +191,11 @@ def _place(pod: Json, box: Json) -> tuple[str, str, str]:
 
 
 def _owner(one: Json) -> str:
-    return next((text(owner, "kind") for owner in each(one, "metadata", "ownerReferences")), "")
+    return next((text_at(owner, "kind") for owner in mappings_at(one, "metadata", "ownerReferences")), "")
 
 
 def _boxes(pod: Json) -> list[Json]:
-    return [*each(pod, "status", "initContainerStatuses"), *each(pod, "status", "containerStatuses")]
+    return [*mappings_at(pod, "status", "initContainerStatuses"), *mappings_at(pod, "status", "containerStatuses")]
 
 
 def _holds(condition: Json) -> bool:
@@ -195,4 +203,6 @@ def _holds(condition: Json) -> bool:
 
 
 def _condition(one: Json, kind: str) -> Json:
-    return next((found for found in each(one, "status", "conditions") if found["type"] == kind and _holds(found)), {})
+    return next(
+        (found for found in mappings_at(one, "status", "conditions") if found["type"] == kind and _holds(found)), {}
+    )

@@ -13,9 +13,9 @@ import click
 from blinkchamber.own_chart.zitadel import ACCOUNT
 from chaosblink.conformance.charts import objects, reading
 from chaosblink.conformance.charts.helm import Chart, Renderer
-from chaosblink.conformance.charts.objects import Object, text
+from chaosblink.conformance.charts.objects import Object, text_at
 from chaosblink.conformance.charts.release import SECRET, Release
-from chaosblink.conformance.charts.rules import Subject
+from chaosblink.conformance.charts.rules import ChartRelease
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Json
@@ -54,7 +54,7 @@ class Plan:
 
     request: Request
     renderer: Renderer
-    release: Subject
+    release: ChartRelease
     manifests: dict[Path, list[Object]]
     findings: dict[str, str]
     """A sentence for each broken rule that does not stop the installation."""
@@ -106,7 +106,7 @@ def check_zitadel(plan: Plan, corrections: Json) -> None:
     if any(secret.name == ACCOUNT for one in releases for secret in one.every(SECRET)):
         return
     for box in (box for one in releases for box in one.of_kind("identity") if box.workload.replicas):
-        tag = _ZITADEL_RELEASE.search(text(box.spec, "image"))
+        tag = _ZITADEL_RELEASE.search(text_at(box.spec, "image"))
         if tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
             raise PlatformError(
                 f"{box} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
@@ -143,9 +143,9 @@ def _refuse_obstacles(read: ChartReading, request: Request) -> None:
     raise PlatformError(f"the chart cannot start, so nothing was created: correct it{supply}")
 
 
-def _unknown_kinds(release: Subject, others: list[Object]) -> Iterator[str]:
+def _unknown_kinds(release: ChartRelease, others: list[Object]) -> Iterator[str]:
     """Yield a line for each group of objects that Kubernetes does not have, and that nothing defines."""
-    defined = {text(one.spec, "group") for one in (*release.objects, *others) if one.kind == DEFINITION}
+    defined = {text_at(one.spec, "group") for one in (*release.objects, *others) if one.kind == DEFINITION}
     for group, one in {one.group: one for one in release.objects}.items():
         if "." in group and not group.endswith(".k8s.io") and group not in defined:
             yield (

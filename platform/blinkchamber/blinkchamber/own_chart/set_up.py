@@ -180,11 +180,15 @@ class SetUp:
         """Return the corrected entries, and why some of them cannot be used."""
         corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NOT_SERVERS}
         places = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
-        found = [each for place in sorted(places) for each in inventory._below(self._api, f"{CORE}/namespaces/{place}")]
+        found = [
+            each
+            for place in sorted(places)
+            for each in inventory.servers_below(self._api, f"{CORE}/namespaces/{place}")
+        ]
         found = [each for each in found if self._fits(each, corrected.get(each.kind, {}))]
         guesses: Json = {}
         left_out: dict[str, str] = {}
-        for each, why in sorted(inventory._judged(found), key=lambda judged: bool(judged[1])):
+        for each, why in sorted(inventory.with_reasons_to_omit(found), key=lambda judged: bool(judged[1])):
             if each.kind not in guesses and (not why or each in found or corrected.get(each.kind)):
                 guesses[each.kind] = _entry(each)
                 left_out |= {each.kind: why} if why and each.kind not in corrected else {}
@@ -198,14 +202,14 @@ class SetUp:
             content[kind] = {"namespace": self._namespace} | usual | content[kind]
         return content, left_out
 
-    def _fits(self, found: inventory.Found, corrected: Json) -> bool:
+    def _fits(self, found: inventory.PodGroup, corrected: Json) -> bool:
         """Return whether these servers may be the ones that a correction means."""
         is_there = found.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
         return is_there and (not selector or selects(selector, labels(found.pods[0])))
 
 
-def _entry(found: inventory.Found) -> Json:
+def _entry(found: inventory.PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
     entry, own = found.entry(), f"chaosblink-{found.kind}"
     is_needless = not components.entry_of(found.kind).needs_account and own not in (found.around.secrets or ())
@@ -213,7 +217,7 @@ def _entry(found: inventory.Found) -> Json:
 
 
 def _checked(content: Json) -> Parts:
-    return platform_file._checked(content, {}, "the guesses with the corrections of --platform", only_read=False)
+    return platform_file.checked_parts(content, {}, "the guesses with the corrections of --platform", only_read=False)
 
 
 def _part(content: Json, kind: str) -> Part:

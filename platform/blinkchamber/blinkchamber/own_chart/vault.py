@@ -20,14 +20,14 @@ from blinkchamber.own_chart import pods, stored_secrets
 from blinkchamber.own_chart.pods import Door
 from chaosblink.components.entry import CA
 from chaosblink.instances import PlatformError, authority
-from chaosblink.platforms.file.place_keys import _AFTER_START_INPUT, AFTER_START
+from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
 from chaosblink.platforms.file.platform_file import Part
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.description import ADMIN_TOKEN, _seal_type
+from chaosblink.products.vault.description import ADMIN_TOKEN, seal_type
 from chaosblink.waiting import Timeout, require, until
 
 NAME = "chaosblink"
@@ -113,11 +113,11 @@ class Vault:
                 self._progress(f"initialised Vault; its keys are in the Secrets {ROOT} and {UNSEAL}")
             elif not seal["initialized"] and not (self._leader and self._join(server, door, self._leader, seal)):
                 return
-            for key in self._secret(UNSEAL, "keys").split() if _seal_type(seal) == "shamir" else ():
+            for key in self._secret(UNSEAL, "keys").split() if seal_type(seal) == "shamir" else ():
                 _ask(door, "PUT", "sys/unseal", {"key": key})
 
     def _initialise(self, door: Door, seal: Json) -> None:
-        kind = "secret" if _seal_type(seal) == "shamir" else "recovery"
+        kind = "secret" if seal_type(seal) == "shamir" else "recovery"
         made = _ask(door, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
         self._unsaved = {ROOT: {"token": made["root_token"]}}
         if kind == "secret":
@@ -231,7 +231,7 @@ class Vault:
         write = f"{program} write -address={door.scheme}://{{address}}{' -tls-skip-verify' if door.ca else ''}"
         script = f'while read -r key; do printf %s "$key" | {write} sys/unseal key=- || exit; done'
         self._progress("Vault has a Shamir seal, so the suite unseals each server that restarts")
-        return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {_AFTER_START_INPUT: f"{UNSEAL}/keys"}}
+        return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {AFTER_START_INPUT: f"{UNSEAL}/keys"}}
 
     @contextmanager
     def _at_leader(self) -> Iterator[Door]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
-from chaosblink.conformance.charts.objects import each, text
+from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
@@ -138,15 +138,18 @@ class Watch:
         known, pods = self.secrets(), self.pods()
         texts = {
             "pods.txt": [
-                f"{text(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
+                f"{text_at(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
             ],
             "events.txt": [
-                f"{_when(one)} {one.get('type')} {text(one, 'involvedObject', 'name')}: {one.get('message')}"
+                f"{_when(one)} {one.get('type')} {text_at(one, 'involvedObject', 'name')}: {one.get('message')}"
                 for one in sorted(self.listed(CORE, "events"), key=_when)
             ],
         }
         for pod in pods:
-            for box in (*each(pod, "status", "initContainerStatuses"), *each(pod, "status", "containerStatuses")):
+            for box in (
+                *mappings_at(pod, "status", "initContainerStatuses"),
+                *mappings_at(pod, "status", "containerStatuses"),
+            ):
                 place = pod["metadata"]["namespace"], pod["metadata"]["name"], box["name"]
                 earlier = self._log(*place, _LOG_LINES, previous=True) if box["restartCount"] else ""
                 texts[f"{'_'.join(place)}.log"] = [earlier, self._log(*place, _LOG_LINES)]
@@ -177,4 +180,4 @@ def _patience(trouble: Why, others: set[Why]) -> float:
 
 
 def _when(event: Json) -> str:
-    return text(event, "lastTimestamp") or text(event, "eventTime")
+    return text_at(event, "lastTimestamp") or text_at(event, "eventTime")

@@ -81,7 +81,7 @@ def test_servers_that_were_scaled_away_lose_their_votes_in_a_rollout(cli: Cli, p
     postgresql = Postgresql(target := open_target(platform))
     servers = {each.name: each for each in postgresql.instances()}
     old = next(name for name, role in postgresql.roles().items() if role == "primary")
-    user, _, password = postgresql._account(administrator=True)
+    user, _, password = postgresql.credentials(administrator=True)
     with postgresql._connect(servers[old], user, "repmgr", password) as session:
         session.execute(
             "INSERT INTO repmgr.nodes (node_id, upstream_node_id, node_name, type, conninfo, repluser, config_file)"
