@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from chaosblink import components
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components.entry import _BUDGET
+from chaosblink.components.entry import CONNECTION_BUDGET
 from chaosblink.history import kind_of, store_of
 from chaosblink.instances import Service
 
@@ -17,8 +17,8 @@ FIXED = 13
 def of(spec: Spec, store: str) -> int:
     """Return the most connections that our clients hold at one address of a store; 0 if it has no budget."""
     name = store.partition("-")[0]
-    usual = components.KNOWN[name].entry._usual_budget if name in components.KNOWN else 0
-    return usual and int(spec.services.get(name, Service()).value(_BUDGET) or usual)
+    usual = components.KNOWN[name].entry.usual_budget if name in components.KNOWN else 0
+    return usual and int(spec.services.get(name, Service()).value(CONNECTION_BUDGET) or usual)
 
 
 def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
@@ -28,7 +28,7 @@ def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
     pool = min(path.connections, (budget - FIXED) // 4)
     if kind_of(path.path) == "persistent":
         return replace(path, connections=pool), 0
-    if components.KNOWN[store.partition("-")[0]].entry._counts_connections:
+    if components.KNOWN[store.partition("-")[0]].entry.counts_connections:
         return path, 0
     alike = [each for each in spec.paths if store_of(each.path) == store]
     left = budget - FIXED - pool - sum(each.connections for each in alike if each.patient)

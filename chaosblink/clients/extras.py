@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components.deployment import Abilities
 from chaosblink.history import METRICS, Event, write_lines
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
@@ -71,4 +70,4 @@ class Extras:
 
 def of(target: Target) -> Extras:
     """Return what a target adds."""
-    return Abilities(target).extras() or Extras(target)
+    return target.extras() or Extras(target)

@@ -1,15 +1,18 @@
-"""Components: the kinds of server that packages add through entry points, each imported only when it is needed."""
+"""Finds the components: the kinds of server that packages add through entry points. Each is imported on demand.
+
+A component is a subclass of `Server`, and a store is a component to which the run's clients write. A platform file
+describes the user's servers, with one entry for each component.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any
 
-from chaosblink.components import other_servers
-from chaosblink.components.deployment import Abilities, Deployment
+from chaosblink.components import other_servers, registry
 from chaosblink.components.entry import Entry, Setting
+from chaosblink.components.registry import store_class as store_class
 from chaosblink.components.server import Server
-from chaosblink.instances import PlatformError
+from chaosblink.components.target import Target
 from chaosblink.system.plugins import installed, load
 
 LEADING = frozenset({"leader", "primary", "master"})
@@ -23,33 +26,18 @@ class _Installed(Mapping[str, type[Server]]):
     """
 
     def __getitem__(self, name: str) -> type[Server]:
-        if other := other_servers.class_of(name):
-            return other
-        kind: type[Server] = load("components", name) if name in installed("components") else store_class(name).server
-        return kind
+        if name not in self:
+            raise KeyError(name)
+        return other_servers.class_of(name) or registry.server_class(name)
 
     def __contains__(self, name: object) -> bool:
         return name in installed("components") or name in installed("stores") or bool(other_servers.class_of(str(name)))
 
     def __iter__(self) -> Iterator[str]:
-        return iter(dict.fromkeys([*sorted(installed("components")), *installed("stores")]))
+        return iter(registry.names())
 
     def __len__(self) -> int:
-        return sum(1 for _ in self)
-
-
-def store_class(name: str) -> Any:
-    """Return the class that an entry point of `chaosblink.stores` names; PlatformError if it is incomplete."""
-    store = load("stores", name)
-    if not (hasattr(store, "server") and hasattr(store, "lacks")):
-        lacking = "make it a subclass of Store, and set its `server`"
-    elif getattr(store.server, "name", "") != name or not (name.isascii() and name.isalpha() and name.islower()):
-        lacking = "give its entry point and its server one name, in lower-case letters"
-    else:
-        lacking = store.lacks()
-    if lacking:
-        raise PlatformError(f"the store {name} cannot be used: {lacking}")
-    return store
+        return len(registry.names())
 
 
 KNOWN = _Installed()
@@ -68,16 +56,15 @@ def entry_of(name: str) -> type[Entry]:
     return type(declared.__name__, (declared,), {"settings": {**settings, **declared.settings}})
 
 
-def classes(target: object) -> Mapping[str, type[Server]]:
+def classes(target: Target) -> Mapping[str, type[Server]]:
     """Return the classes that check a platform's components: its `component_classes`, or else the installed ones."""
-    return KNOWN if (own := Abilities(target).component_classes) is None else own
+    return KNOWN if target.component_classes is None else target.component_classes
 
 
-def of(target: Deployment, name: str) -> Server:
+def of(target: Target, name: str) -> Server:
     """Return the component of that name; PlatformError for an unknown name."""
-    if name not in KNOWN:
-        raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
-    return (classes(target).get(name) or KNOWN[name])(target)
+    server_class = other_servers.class_of(name) or registry.server_class(name, target.component_classes)
+    return server_class(target)
 
 
 def store_for(name: str) -> str:

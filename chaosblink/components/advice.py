@@ -44,7 +44,7 @@ class Failure:
         return says_lost(self.why) if self.lost is None else self.lost > 0
 
 
-class _Likely(str):
+class Likely(str):
     """A product's advice on a failure. It is one text, and a diagnosis shows its cause apart from its fix."""
 
     parts: list[str]

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from chaosblink.components.server import Server
-    from chaosblink.instances import Instance
+from collections.abc import Callable
+from typing import Any
 
 
 class Disk:
@@ -15,8 +12,9 @@ class Disk:
     script = ""
     """Shell functions that replace the defaults in platforms/hosts/scripts/storage.sh. They get no account."""
 
-    def __init__(self, server: Server, instance: Instance) -> None:
-        self._server, self._instance = server, instance
+    def __init__(self, client: Callable[[], Any]) -> None:
+        """`client` returns a client of the server, as `Server.client` does."""
+        self._client = client
 
     def lacks(self) -> str:
         """Return what the server's settings lack for a full disk to affect it; empty if nothing, or if unknown."""

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
-from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Service
 
 CA = "ca.crt"
@@ -33,12 +32,12 @@ class Setting:
 
 
 USERNAME = Setting("a name", from_account=True)
-_BUDGET = "connection_budget"
-_BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9][0-9]{2,4}")
+CONNECTION_BUDGET = "connection_budget"
+CONNECTION_BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9][0-9]{2,4}")
 TLS = "tls"
 """The key that demands TLS and a certificate for the service's name, by default from one of the system's CAs."""
 TLS_SETTING = Setting("true or false", "yes|no", in_cluster=False)
-_NAMES = "certified_names"
+CERTIFIED_NAMES = "certified_names"
 """The setting of a `Service` that lists the names of the service and its servers. A server's certificate needs one."""
 _ABOUT_SECURITY = re.compile(r"(?ia)(?=.*(ssl|tls|gss|channel|require|verif|cert))[\w.-]{1,40}")
 
@@ -53,11 +52,11 @@ class Url:
     password: str = field(repr=False)
     path: str
     options: dict[str, str] = field(repr=False)
-    _has_port: bool = True
+    has_port: bool = True
     """Whether it names a port itself."""
 
 
-def _refuse_unknown_security(options: Mapping[str, str], known: Collection[str]) -> None:
+def refuse_unknown_security(options: Mapping[str, str], known: Collection[str]) -> None:
     """Raise ValueError for an option that may protect the password, and that our clients would ignore."""
     for name in (each for each in options if each not in known and _ABOUT_SECURITY.fullmatch(each)):
         raise ValueError(f"its option {name} is not supported, so no password was sent; use a URL without it")
@@ -65,6 +64,8 @@ def _refuse_unknown_security(options: Mapping[str, str], known: Collection[str])
 
 def with_system_ca(values: Values, wanted: bool) -> Values:
     """Return an entry's values with the system's CAs, if it needs some and has none of its own."""
+    from chaosblink.components.tls import system_certificates  # a guardian should not load OpenSSL
+
     return values | {CA: system_certificates()} if wanted and CA not in values else values
 
 
@@ -94,9 +95,9 @@ class Entry:
     """The schemes of its connection URLs, each with its usual port."""
     endpoint_may_be_a_list: ClassVar[bool] = False
     """Whether its clients can find the leader among several hosts of a managed service."""
-    _usual_budget: ClassVar[int] = 0
+    usual_budget: ClassVar[int] = 0
     """The default of its setting `connection_budget`; 0 if it has none."""
-    _counts_connections: ClassVar[bool] = False
+    counts_connections: ClassVar[bool] = False
     """Whether its writers keep that budget themselves, because its servers hold connections that we have closed."""
 
     @classmethod
@@ -108,13 +109,13 @@ class Entry:
         return {name: value for name, value in (("username", url.username), ("password", url.password)) if value}
 
     @classmethod
-    def _from_caller(cls, written: Mapping[str, Any]) -> Values:  # noqa: ARG003
+    def from_caller(cls, written: Mapping[str, Any]) -> Values:  # noqa: ARG003
         """Return what the caller's variables demand of an entry without a URL, in the form of `from_url`."""
         return {}
 
     @classmethod
-    def _checks_names(cls, service: Service) -> bool:  # noqa: ARG003
-        """Return whether its clients need the setting `_NAMES`, because they reach single servers by address."""
+    def checks_names(cls, service: Service) -> bool:  # noqa: ARG003
+        """Return whether its clients need `CERTIFIED_NAMES`, because they reach single servers by address."""
         return False
 
     @classmethod

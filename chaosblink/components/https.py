@@ -14,7 +14,7 @@ import httpx
 from requests.adapters import HTTPAdapter
 from urllib3.util import create_urllib3_context
 
-from chaosblink.components.server import PATIENCE_S
+from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.tls import lenient, trust
 from chaosblink.instances import authority
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
-from typing import Any, ClassVar
+from typing import ClassVar
 
-from chaosblink.components.deployment import Abilities
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Findings, Server
@@ -37,8 +36,7 @@ class OtherServer(Server):
     entry = _NoClients
 
     def answer(self, instance: Instance) -> Answer:
-        target: Any = self._target
-        return Answer("active") if target.lifetime(instance) else Answer("", trouble="is down")
+        return Answer("active") if self.target.lifetime(instance) else Answer("", trouble="is down")
 
 
 class EveryServer(Server):
@@ -47,10 +45,14 @@ class EveryServer(Server):
     name, title, port = SERVERS, "the servers", 0
 
     def instances(self) -> list[Instance]:
-        return self._target.instances()
+        return self.target.instances()
+
+    def neighbour(self, name: str) -> Server:
+        other = class_of(name)
+        return other(self.target) if other else super().neighbour(name)
 
     def examine(self) -> Findings:
-        names = list(Abilities(self._target).parts or dict.fromkeys(each.component for each in self.instances()))
+        names = list(self.target.parts or dict.fromkeys(each.component for each in self.instances()))
         troubles = [found.why for name in names if not (found := self.neighbour(name).redundant()).ok]
         return Findings(troubles, f"{len(self.instances())} in service")
 

@@ -7,8 +7,12 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from chaosblink.components import names
 from chaosblink.components.entry import CA
-from chaosblink.instances import Instance, Service, name_at
+from chaosblink.components.link import PATIENCE_S as PATIENCE_S
+from chaosblink.components.link import Link as Link
+from chaosblink.components.link import Page as Page
+from chaosblink.instances import Instance, Service, authority, name_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,27 +37,6 @@ class Position(NamedTuple):
 
     offset: int
     log: str = ""
-
-
-class Page(NamedTuple):
-    """The reply to `Http`."""
-
-    status: int
-    body: bytes
-
-
-class Link:
-    """A connection to one instance."""
-
-    abort: Callable[[], None] | None = None
-    """Ends a pending query that must not be cancelled; None if it may be."""
-
-    async def reply(self) -> Any:
-        """Query once; any exception means no answer."""
-        raise NotImplementedError
-
-    async def close(self) -> None:
-        """Close the connection, if one is kept; the next query reconnects."""
 
 
 class Question:
@@ -89,9 +72,16 @@ class Http(Question):
         return (CA,) if self.host else ()
 
     def link(self, instance: Instance, known: Known) -> Link:
-        from chaosblink.components.asking import HttpLink
+        from chaosblink.components.standard_links import HttpLink
 
-        return HttpLink(self, instance, known)
+        place = f"{authority(instance.address, instance.port)}{self.path}"
+        if not self.host:
+            return HttpLink(f"http://{place}", "", "", self.body, dict(self.headers))
+        if service := known.services.get(instance.component):
+            host, ca_file = names.certified(service, instance.address, instance.port, self.host), service.ca_file
+        else:
+            host, ca_file = self.host, known.ca_file()
+        return HttpLink(f"https://{place}", host, ca_file, self.body, dict(self.headers))
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,9 +94,9 @@ class Line(Question):
     needs: tuple[str, ...] = ()
 
     def link(self, instance: Instance, _known: Known) -> Link:
-        from chaosblink.components.asking import LineLink
+        from chaosblink.components.standard_links import LineLink
 
-        return LineLink(self, instance)
+        return LineLink(self.text, self.end, instance)
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,9 +109,10 @@ class Call(Question):
     """Takes that client, and returns an `Answer` or whatever the component's `read` takes."""
 
     def link(self, instance: Instance, known: Known) -> Link:
-        from chaosblink.components.asking import CallLink
+        from chaosblink.components.standard_links import CallLink
 
-        return CallLink(self, instance, known.services.get(instance.component, Service()))
+        service = known.services.get(instance.component, Service())
+        return CallLink(lambda: self.connect(instance, service, PATIENCE_S), self.ask)
 
 
 Ask = Callable[[Question], Any]
@@ -141,8 +132,3 @@ class Known:
     def name_of(self, component: str, host: str, port: int = 0) -> str:
         """Return the component's instance at this address or host name, or the host itself if there is none."""
         return name_at(self.instances(component), host, port)
-
-
-PATIENCE_S = 3.0
-"""Seconds after which a server counts as not answering. A connection through a pooler takes up to 1.2 s on a machine
-with a load of twenty per core."""

@@ -10,13 +10,13 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from chaosblink.components import passwords
+from chaosblink.components import passwords, registry
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Abilities, Deployment
 from chaosblink.components.disk import Disk
 from chaosblink.components.entry import Entry
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
+from chaosblink.components.target import Target
 from chaosblink.components.waits import Wait
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service, Services, one_line
 from chaosblink.waiting import Timeout, until
@@ -122,8 +122,8 @@ class Server:
     def __init_subclass__(cls) -> None:
         cls.title = cls.title or cls.name
 
-    def __init__(self, target: Deployment) -> None:
-        self._target = target
+    def __init__(self, target: Target) -> None:
+        self.target = target
 
     @classmethod
     def signs(cls) -> Signs:
@@ -177,13 +177,11 @@ class Server:
 
     def neighbour(self, name: str) -> Any:
         """Return another component of the same platform."""
-        from chaosblink import components
-
-        return components.of(self._target, name)
+        return registry.server_class(name, self.target.component_classes)(self.target)
 
     def services(self) -> Services:
-        """Return the platform's description. A target that was written for an earlier release has none."""
-        return Abilities(self._target).services()
+        """Return the platform's description: how clients reach each component."""
+        return self.target.services()
 
     @cached_property
     def service(self) -> Service:
@@ -193,12 +191,12 @@ class Server:
     @cached_property
     def known(self) -> Known:
         """What its questions may need."""
-        target = self._target
+        target = self.target
         return Known(lambda: str(target.ca_file), target.secret, target.instances, self.services())
 
     def instances(self) -> list[Instance]:
         """Its servers, in order of name."""
-        return self._target.instances(self.name)
+        return self.target.instances(self.name)
 
     def ask(self, instance: Instance, question: Question) -> Any:
         """Return a server's reply over a new connection, or raise the client library's error or TimeoutError."""
@@ -234,9 +232,9 @@ class Server:
         """Query all servers at the same time."""
         instances = self.instances()
         with ThreadPoolExecutor() as pool:
-            return dict(zip(instances, pool.map(self._answer_or_own_role, instances), strict=True))
+            return dict(zip(instances, pool.map(self.answer_or_own_role, instances), strict=True))
 
-    def _answer_or_own_role(self, instance: Instance) -> Answer:
+    def answer_or_own_role(self, instance: Instance) -> Answer:
         """Respect a subclass that overrides `role` and has no question, as in the first release."""
         if type(self).role is Server.role:
             return self.answer(instance)
@@ -249,7 +247,7 @@ class Server:
 
     def healthy(self, instance: Instance) -> bool:
         """Whether the server reports that it works, and as a follower that it has a leader."""
-        return not self._answer_or_own_role(instance).trouble
+        return not self.answer_or_own_role(instance).trouble
 
     def redundant(self) -> Redundancy:
         """Whether it can lose a server now."""
@@ -264,10 +262,10 @@ class Server:
         """Check that all servers are there and work, that one of each set leads, and then the replication."""
         answers = self.answers()
         troubles = [f"{one.name} {answer.trouble}" for one, answer in answers.items() if answer.trouble]
-        troubles = troubles or Abilities(self._target).lacks(self.name)
+        troubles = troubles or self.target.lacks(self.name)
         if not self.leading:
             return Findings(troubles, f"{len(answers)} in service")
-        sets, led = self._by_set(list(answers)), {}
+        sets, led = self.by_set(list(answers)), {}
         for number, members in sets.items():
             leaders = [one for one in members if answers[one].role == self.leading]
             if len(leaders) == 1:
@@ -280,7 +278,7 @@ class Server:
             return Findings(troubles, "" if troubles else "the endpoint leads to a server that takes writes")
         return self.replication(led)
 
-    def _by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
+    def by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
         if not self.has_sets or not instances:
             return {1: instances}
         return {one.ordinal + 1: [each for each in instances if each.ordinal == one.ordinal] for one in instances}
@@ -327,7 +325,7 @@ class Server:
             until(all_arrived, CATCHES_UP_S, f"the writes of {leader.name} reach the others", every=0.3)
         return behind
 
-    def _size_if_leading(self, instance: Instance) -> Size | None:  # noqa: ARG002
+    def size_if_leading(self, instance: Instance) -> Size | None:  # noqa: ARG002
         """Return how much data a server holds if it leads, and if its kind tells."""
         return None
 
@@ -355,7 +353,9 @@ class Server:
         if not isinstance(self.question, Http) or self.question.host:
             raise NotImplementedError(f"{self.name} has no client, only a status query")
         place = instance or self.instances()[0]
-        return Library("chaosblink.components.https").plain(place.address, place.port)
+        from chaosblink.components import https  # httpx is slow to import
+
+        return https.plain(place.address, place.port)
 
     def version(self) -> str:
         """Return the software's version from the first instance that answers; PlatformError if none does."""

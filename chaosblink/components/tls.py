@@ -44,7 +44,7 @@ def lenient(context: ssl.SSLContext) -> ssl.SSLContext:
     return context
 
 
-def _certified(certificate: Any, names: Iterable[str]) -> str:
+def matching_name(certificate: Any, names: Iterable[str]) -> str:
     """Return the first of these names or addresses for which a verified certificate was issued; empty if for none."""
     from urllib3.util.ssl_match_hostname import match_hostname  # slow to import, and few clients need it
 
@@ -62,7 +62,7 @@ class Trust(ssl.SSLContext):
     """
 
     host = ""
-    _file: Path
+    file: Path
     _read_at = -1
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
@@ -75,8 +75,8 @@ class Trust(ssl.SSLContext):
 
     def read(self) -> None:
         """Load the file's CAs if it has changed; OSError or SSLError if it cannot be used."""
-        if (written_at := self._file.stat().st_mtime_ns) != self._read_at:
-            self.load_verify_locations(self._file)
+        if (written_at := self.file.stat().st_mtime_ns) != self._read_at:
+            self.load_verify_locations(self.file)
             self._read_at = written_at
 
     def _options(self, options: dict[str, Any]) -> dict[str, Any]:
@@ -97,6 +97,6 @@ def trust(ca_file: str | Path, host: str = "", curve: str = "") -> Trust:
     context = Trust(ssl.PROTOCOL_TLS_CLIENT)
     if curve:
         context.set_ecdh_curve(curve)
-    context.host, context._file = host, Path(ca_file)
+    context.host, context.file = host, Path(ca_file)
     context.read()
     return context

@@ -11,7 +11,6 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.components.deployment import Abilities
 from chaosblink.components.questions import PATIENCE_S, Answer
 from chaosblink.components.rules import (
     Assumed,
@@ -89,7 +88,7 @@ def apply_rules(
     def judge(rule: Rule, component: Server) -> RuleResult | None:
         if rule.name in off:
             return _result(rule, OFF, off[rule.name])
-        parts, kept = Abilities(target).parts, had.get(rule.name, ())
+        parts, kept = target.parts, had.get(rule.name, ())
         sets = calls.result(calls.start(_roles, component, calls))
         return _judged(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept, off)
 
@@ -115,7 +114,7 @@ def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
 def _roles(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
     asked = {one: calls.start(_answer_and_cluster, component, one, calls) for one in component.instances()}
-    sets = component._by_set(list(asked)).values()
+    sets = component.by_set(list(asked)).values()
     return [_of_one_cluster({one: asked[one].result() for one in members}) for members in sets]
 
 
@@ -138,7 +137,7 @@ def _answer(component: Server, server: Instance, calls: SharedCalls) -> Answer:
     """Do not ask a stopped container: it has no address, which a client would take for this machine."""
     if not server.address:
         return Answer("", trouble="is silent (not running)")
-    return calls.fairly(component._answer_or_own_role, server, is_answer=lambda answer: answer.role)
+    return calls.fairly(component.answer_or_own_role, server, is_answer=lambda answer: answer.role)
 
 
 def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...], off: Mapping[str, str]) -> RuleResult | None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError
 from chaosblink.faults.local_network import ANSWER_S
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Left, Servers, Span
 from chaosblink.instances import Instance
+from chaosblink.platforms import Target
 from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import Timeout, until
 
@@ -54,7 +54,7 @@ class Isolate(ServerFault):
             network.prove_partition()
         return first
 
-    def check_clients(self, target: Deployment, instance: Instance) -> str:
+    def check_clients(self, target: Target, instance: Instance) -> str:
         """Ask a store's server that should answer. Others may have no answer without the servers behind them."""
         kind = components.KNOWN.get(instance.component)
         if kind and kind.leading:
@@ -68,7 +68,7 @@ def _drop(servers: Servers, within: float) -> Span:
     return min(network.prove_drop(span.earliest, within) for network, span in applied)
 
 
-def check_answers(target: Deployment, instance: Instance) -> None:
+def check_answers(target: Target, instance: Instance) -> None:
     """Raise FaultError unless the server itself answers this machine; a forwarder accepts connections without it."""
     servers = components.of(target, instance.component)
     try:

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from chaosblink.components.deployment import Abilities
 from chaosblink.faults.effect import FaultError, Victim
 from chaosblink.faults.verbs import NOT_CONNECTED, Left, Span, first_drop
 from chaosblink.instances import Instance
@@ -34,7 +33,7 @@ class LocalNetwork:
 
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
         self._plan = {"inbound": inbound, "outbound": outbound, "clients": clients}
-        self.evidence["unreachable"] = list(Abilities(self._target).reached_by(self.instance))
+        self.evidence["unreachable"] = list(self._target.reached_by(self.instance))
 
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """A kubelet's probes are never queued: it would restart a server that is only slow."""
@@ -67,7 +66,7 @@ class LocalNetwork:
         return self._target.dropped(self.instance) if self._is_partition else int(self.run("dropped") or 0)
 
     def prove_partition(self) -> None:
-        target, name, spared = Abilities(self._target), self.instance.name, not self._plan["clients"]
+        target, name, spared = self._target, self.instance.name, not self._plan["clients"]
         if still := target.reached_by(self.instance):
             raise FaultError(f"isolate: {name} still reaches {', '.join(still)}{self._remedy}")
         if target.hears_clients(self.instance, ANSWER_S if spared else SILENCE_S) not in (spared, None):

@@ -6,11 +6,11 @@ import socket
 import time
 from typing import Any
 
-from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError, Needs
 from chaosblink.faults.isolate import FIRST_DROP_S, Isolate
 from chaosblink.faults.verbs import Left, Servers, Span
 from chaosblink.instances import Instance
+from chaosblink.platforms import Target
 from chaosblink.recording.traits import Traits
 
 _SILENCE_S = 1.0
@@ -52,7 +52,7 @@ class PowerOff(Isolate):
             network.prove_drop(asked, FIRST_DROP_S)
         return Span(asked, cut)
 
-    def check_clients(self, _target: Deployment, instance: Instance) -> str:
+    def check_clients(self, _target: Target, instance: Instance) -> str:
         remark = f"a forwarder still accepts connections for {instance.name}, so TCP timeouts cannot help there"
         return remark if check_silent(instance) else ""
 

@@ -9,9 +9,9 @@ from chaosblink.faults.effect import Effect, Needs, Victim
 from chaosblink.faults.local_verbs import LocalVerbs
 
 if TYPE_CHECKING:
-    from chaosblink.components.deployment import Deployment
     from chaosblink.faults.verbs import Left, Servers, Span
     from chaosblink.instances import Instance
+    from chaosblink.platforms import Target
     from chaosblink.platforms.hosts.server import HostedServer
     from chaosblink.recording.traits import Traits
 
@@ -60,7 +60,7 @@ class ServerFault:
     def check_victims(self, victims: list[Victim], selector: str) -> None:
         """Raise FaultError if these servers of a platform file cannot be hit together."""
 
-    def check_clients(self, _target: Deployment, _instance: Instance) -> str:
+    def check_clients(self, _target: Target, _instance: Instance) -> str:
         """Raise FaultError unless the run's clients meet the fault as they should; return a remark for the user."""
         return ""
 

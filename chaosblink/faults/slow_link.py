@@ -10,13 +10,13 @@ from functools import partial
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components.deployment import Deployment
 from chaosblink.faults.effect import FaultError, Needs, Victim, whole_number
 from chaosblink.faults.links import FIRST_DROP_S
 from chaosblink.faults.local_network import ANSWER_S
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Left, Servers, Span, reworded
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms import Target
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import script
@@ -64,7 +64,7 @@ class Delay(ServerFault):
             network.evidence |= first_delay(network.victim.instance, network.run)
         return applied
 
-    def check_clients(self, target: Deployment, instance: Instance) -> str:
+    def check_clients(self, target: Target, instance: Instance) -> str:
         check_late(target, instance, self.settings["ms"])
         return ""
 
@@ -91,7 +91,7 @@ def first_delay(name: str, run: Callable[[str], str]) -> dict[str, int]:
     return {"delayed": until(lambda: int(run("delayed") or 0), FIRST_DROP_S, f"a packet of {name} is late", every=0.1)}
 
 
-def check_late(target: Deployment, instance: Instance, ms: int) -> None:
+def check_late(target: Target, instance: Instance, ms: int) -> None:
     """Raise FaultError if a server answers this machine in less than `ms`.
 
     A forwarder accepts connections without the server, so the server's own answer decides then.

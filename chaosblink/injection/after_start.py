@@ -61,7 +61,7 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
 
 
 @contextmanager
-def _attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
+def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
     """Help each server whose container starts during a round. A kubelet or a controller decides when that is."""
     if not (kinds := _kinds_in_pods(target)):
         yield
@@ -82,7 +82,7 @@ def _attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
         yield
 
 
-def _after_undo(target: object, entry: Entry) -> None:
+def after_undo(target: object, entry: Entry) -> None:
     """Help the pods that a fault has restarted, if no round attends to them, as in a rollback."""
     if ROUND in os.environ or not isinstance(target, FileTarget) or not (kinds := _kinds_in_pods(target)):
         return

@@ -75,10 +75,10 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
             mark("mark", {"text": note, journal.TO_USER: True})
         within = HEAL_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
         until(lambda: not fault.residue(entry.victims), within, f"nothing is left of {entry.id}")
-        if hasattr(target, "parts"):
-            from chaosblink.injection.after_start import _after_undo  # a guardian that sleeps needs no platform file
+        if isinstance(target, Target) and target.parts:
+            from chaosblink.injection.after_start import after_undo  # a guardian that sleeps needs no platform file
 
-            _after_undo(target, entry)
+            after_undo(target, entry)
     except (PlatformError, Timeout) as error:
         return traces(target, entry) or [str(error)]
     return []

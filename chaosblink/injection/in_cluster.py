@@ -13,7 +13,6 @@ from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
 from chaosblink import faults
-from chaosblink.components.deployment import Abilities
 from chaosblink.faults import storage
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
@@ -116,7 +115,7 @@ class AgentFault:
 
     def _proxies(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
-        kinds = {kind for kind, part in Abilities(self._target).parts.items() if part.is_client}
+        kinds = {kind for kind, part in self._target.parts.items() if part.is_client}
         names, everyone = {victim.instance for victim in victims}, self._target.instances() if kinds else []
         kinds -= {each.component for each in everyone if each.name in names}
         taken = {"", *(each.address for each in everyone if each.component not in kinds)}

@@ -44,7 +44,7 @@ class HostsDriver(faults.Driver):
         A fault that needs a consent of its own is left out, because its trial may load kernel modules.
         """
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = [name for name in _all_kinds() if not traits.of(name).on_request]
+        names = [name for name in fault_names() if not traits.of(name).on_request]
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
@@ -58,7 +58,7 @@ class HostsDriver(faults.Driver):
         return fault
 
 
-def _all_kinds() -> list[str]:
+def fault_names() -> list[str]:
     """Return the faults of this place. The basic ones come first, because others repeat their refusals."""
     return sorted(filter(_class_of, faults.names()), key=lambda name: not traits.of(name).basic)
 

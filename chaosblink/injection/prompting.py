@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any
 
 from chaosblink import components
@@ -60,5 +61,5 @@ def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
     with suppress(PlatformError, OSError):
         if traits.of(fault).disk == "full" and isinstance(target, Target):  # an agent has no accounts
             servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
-            return {each.name: server.disk(server, each) for each, server in servers.items()}
+            return {each.name: server.disk(partial(server.client, each)) for each, server in servers.items()}
     return {}

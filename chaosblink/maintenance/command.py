@@ -25,8 +25,8 @@ from chaosblink.instances import PlatformError
 from chaosblink.maintenance import mailbox
 from chaosblink.maintenance.output import Lines, Transcript
 from chaosblink.maintenance.pseudo_terminal import Terminal
-from chaosblink.platforms.holding import HOLDER
 from chaosblink.system import environment
+from chaosblink.system.holder import HOLDER
 from chaosblink.waiting import until
 
 LAST_WORDS_S = 1.0

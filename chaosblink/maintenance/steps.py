@@ -161,7 +161,7 @@ def _secrets(target: Target) -> list[str]:
     """Return the secrets of a file's accounts and servers. Those of other platforms are always removed."""
     if not isinstance(target, FileTarget):
         return []
-    own = {secret for each in target.instances() for secret in target._own_secrets(each)}
+    own = {secret for each in target.instances() for secret in target.own_secrets(each)}
     return [*logs.secrets_of(target.services()), *own]
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, TypeGuard
 
+from chaosblink.components.target import Target
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
-from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET, Target
+from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.system import plugins
 from chaosblink.system.environment import DESCRIPTION
 

@@ -10,6 +10,7 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from chaosblink import components
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.history import OWN_PATH, READ_BACK
 from chaosblink.instances import Instance, PlatformError, Service, Services
@@ -31,6 +32,8 @@ class FileTarget(Target):
     """The servers of a platform file. Only a run's first process looks up their services."""
 
     parts: Parts
+    component_classes = components.KNOWN
+    """The installed classes, and those for the file's `servers`."""
     _private: Path
     """The folder for the files with secrets."""
     _directory = ""
@@ -50,7 +53,7 @@ class FileTarget(Target):
             return ""
         secrets = list(logs.secrets_of(self.services()))
         try:
-            return logs.cleaned(self._raw_log(instance, after), [*secrets, *self._own_secrets(instance)])
+            return logs.cleaned(self._raw_log(instance, after), [*secrets, *self.own_secrets(instance)])
         except PlatformError as error:
             return logs.cleaned(f"[chaosblink: this log could not be read: {error}]", secrets)
 
@@ -58,7 +61,7 @@ class FileTarget(Target):
         """Return the first `logs.READ` bytes that a server has logged since then."""
         return ""
 
-    def _own_secrets(self, instance: Instance) -> list[str]:  # noqa: ARG002
+    def own_secrets(self, instance: Instance) -> list[str]:  # noqa: ARG002
         """Return the secrets that a server was started with, as far as its place shows them."""
         return []
 

@@ -27,7 +27,7 @@ from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S
-from chaosblink.injection.on_hosts import HostsDriver, _all_kinds
+from chaosblink.injection.on_hosts import HostsDriver, fault_names
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.deciding.outcome import BROKEN
 from chaosblink.platforms import in_cluster, open_target
@@ -207,7 +207,7 @@ def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:
     steps = [step for each in chosen for step in each.content.get("method", ()) if step.get("type") == "action"]
     own = [step["provider"] for step in steps if not step["provider"].get("module", "").startswith("chaosblink.")]
     named = {name for each in chosen for name in each.faults}
-    return set(_all_kinds()) if any(map(experiment_parts.may_inject, own)) else named.intersection(_all_kinds())
+    return set(fault_names()) if any(map(experiment_parts.may_inject, own)) else named.intersection(fault_names())
 
 
 def _longest_ttl(chosen: list[Experiment]) -> float:

@@ -36,7 +36,7 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
     for kind in () if weakened else target.parts:
         _until_whole(target, kind, progress)
     telling = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
-    with telling, after_start._attending_pods(target, folder / "timeline.jsonl"):
+    with telling, after_start.attending_pods(target, folder / "timeline.jsonl"):
         yield
 
 

@@ -24,7 +24,6 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
 from chaosblink.components import passwords
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.components.deployment import Abilities
 from chaosblink.components.other_servers import is_other
 from chaosblink.experiments import server_groups
 from chaosblink.history import OWN_PATH, store_of
@@ -136,7 +135,7 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             _remove_earlier(target, kind, checked)
             _store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
         checked.warnings += [] if checked.problems else doubts
-        checked.warnings += Abilities(target).advice.warnings(kind)
+        checked.warnings += target.advice.warnings(kind)
     except Exception as error:  # client libraries raise their own types
         checked.problems.append(_line(target, kind, error))
     return checked
@@ -203,7 +202,7 @@ def _line(target: FileTarget, kind: str, error: Exception) -> str:
 
 def remedy(target: Target, kind: str, said: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
-    product, place = components.KNOWN[kind].advice(), Abilities(target).advice
+    product, place = components.KNOWN[kind].advice(), target.advice
     for pattern, step in (*product.remedies.items(), *REMEDIES.items()):
         if re.search(pattern, said, re.IGNORECASE):
             return step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
@@ -236,7 +235,7 @@ def _application(target: FileTarget, progress: Callable[[str], None]) -> list[st
         spec = workload.clients(target, "check", target.state, [])
         for path in workload.own_paths(spec):
             name = f"paths.{store_of(path.path).removeprefix(OWN_PATH)}"
-            if problem := asyncio.run(_path(spec, path, Abilities(target).advice)):
+            if problem := asyncio.run(_path(spec, path, target.advice)):
                 problems.append(f"{name}: {problem}")
             else:
                 progress(f"{name}: answers as expected")

@@ -82,9 +82,9 @@ def _size(target: Target, store: str) -> Size | None:
     """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
     kind, _, number = store.partition("-")
     servers = components.of(target, kind)
-    for instance in servers._by_set(servers.instances()).get(int(number or 1), []):
+    for instance in servers.by_set(servers.instances()).get(int(number or 1), []):
         with suppress(Exception):  # client libraries raise their own types; the report names the missing size
-            if size := servers._size_if_leading(instance):
+            if size := servers.size_if_leading(instance):
                 return size
     return None
 

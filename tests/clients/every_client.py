@@ -25,7 +25,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
-from chaosblink.platforms import Instance
+from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
@@ -37,17 +37,21 @@ PORT = 17480
 WITHIN_S = 1.0
 
 
-class Platform:
+class Platform(Target):
     """A minimal target for clients; each server and each entrance is at `address`."""
 
     kind, name = "local", "recorded"
     component_classes = ALL
+    ca_file = Path()
 
     def __init__(self, folder: Path, address: str) -> None:
         self.state, self.ca_file, self._address = folder, folder / "ca.crt", address
 
     def instances(self, component: str) -> list[Instance]:
         return [Instance(f"{component}-0", component, 0, self._address, PORT, "")]
+
+    def services(self) -> dict[str, Any]:
+        return {}
 
     def endpoint(self, _name: str) -> tuple[str, int]:
         return self._address, PORT

@@ -10,13 +10,14 @@ from unittest.mock import patch
 import pytest
 import redis
 
-from chaosblink.components import asking
 from chaosblink.components import server as base
+from chaosblink.components import standard_links
 from chaosblink.components.server import Answer, Call, Server
 from chaosblink.instances import Instance, Service
 from chaosblink.observer.watches import Watch
 from chaosblink.waiting import until
 from tests.support.claims import free_port
+from tests.support.fake_target import fake_target
 
 HERE = "127.0.0.1"
 connected = []
@@ -38,7 +39,7 @@ def of(kind, port):
         [Instance("one", "driven", 0, HERE, port, "")],
         {"driven": Service(settings={"password": "a"})},
     )
-    return kind(SimpleNamespace(instances=lambda _: instances, secret=str, services=lambda: services))
+    return kind(fake_target(instances=lambda _: instances, secret=str, services=lambda: services))
 
 
 @pytest.fixture
@@ -67,7 +68,7 @@ def test_the_observer_keeps_one_client_and_sees_a_freeze_its_end_and_a_kill(serv
             while not facts.items() <= (await asyncio.wait_for(events.get(), 30)).data.items():
                 pass
 
-        with patch("chaosblink.components.asking.STUCK_S", 30):  # a stall must not replace the client
+        with patch("chaosblink.components.standard_links.STUCK_S", 30):  # a stall must not replace the client
             await sees(role="master")
             await sees(role="master")
         assert len(connected) == 1
@@ -85,21 +86,21 @@ def test_the_observer_keeps_one_client_and_sees_a_freeze_its_end_and_a_kill(serv
 
 def test_a_driver_that_ignores_its_timeout_delays_nothing_and_gets_few_threads(monkeypatch):
     monkeypatch.setattr(base, "PATIENCE_S", 0.05)
-    monkeypatch.setattr(asking, "STUCK_S", 0)
+    monkeypatch.setattr(standard_links, "STUCK_S", 0)
     released, calls = threading.Event(), []
 
     class Hanging(Driven):
         question = Call(lambda *_: object(), lambda _: calls.append(1) or released.wait(60))
 
     async def ask_often(link):
-        for _ in range(3 * asking.MOST_THREADS):
+        for _ in range(3 * standard_links.MOST_THREADS):
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(link.reply(), 0.02)
 
     servers = of(Hanging, 1)
     try:
         asyncio.run(ask_often(Hanging.question.link(servers.instances()[0], servers.known)))
-        assert 1 < len(calls) <= asking.MOST_THREADS
+        assert 1 < len(calls) <= standard_links.MOST_THREADS
         assert servers.troubles() == ["one is silent (timed out)"]
     finally:
         released.set()

@@ -29,6 +29,7 @@ from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
 from tests.support.claims import free_port
+from tests.support.fake_target import fake_target
 from tests.support.servers.loopback import as_postgres
 
 LEADER, FOLLOWER, OTHER = "127.0.0.21", "127.0.0.22", "127.0.0.23"
@@ -49,7 +50,7 @@ def described(kind, port, **account):
     """Return the two servers of a kind as a platform file describes them, and what is known about them."""
     instances = [Instance(f"{kind}-{n}", kind, 0, address, port, "") for n, address in enumerate((LEADER, FOLLOWER))]
     services = {kind: Service(LEADER, port, account)}
-    target = SimpleNamespace(instances=lambda _: instances, secret=str, services=lambda: services, lacks=lambda _: [])
+    target = fake_target(instances=lambda _: instances, secret=str, services=lambda: services, lacks=lambda _: [])
     return of(target, kind), Known(str, str, target.instances, services)
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -23,6 +22,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.system import environment
+from tests.support.fake_target import fake_target
 
 SECRET = "correct-horse-battery"
 
@@ -147,7 +147,7 @@ def test_it_may_name_its_servers(victim: str, tmp_path: Path) -> None:
 
 def test_an_unknown_server_is_refused_before_the_first_fault(tmp_path: Path) -> None:
     servers = [Instance("vault-0", "vault", 0, "", 0, "")]
-    target: Any = SimpleNamespace(kind="other", instances=lambda *_: servers, cannot=lambda _: "")
+    target: Any = fake_target(kind="other", instances=lambda *_: servers, cannot=lambda _: "")
     chosen = _found(tmp_path, method=[_kill("vault/=vault-0"), _kill("vault/=vault-7")])
     assert refusals.on(chosen, target) == "vault/=vault-7 names no server; there are vault/=vault-0"
 

@@ -18,6 +18,7 @@ from chaosblink.injection import arguments
 from chaosblink.injection.stages import check_successor
 from chaosblink.instances import PlatformError, Service
 from chaosblink.system import environment
+from tests.support.fake_target import fake_target
 
 HEAD = "title: Mine\ndescription: N/A\ntags: [vault]\n"
 LEADER = "victim: vault/leader"
@@ -217,15 +218,13 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
     if not said:
         services = {"redis": Service(settings={"hand_over": "SIGUSR1"})}
         check_successor(
-            SimpleNamespace(component_classes=ALL, instances=instances, services=lambda: services), "redis/master@1"
+            fake_target(component_classes=ALL, instances=instances, services=lambda: services), "redis/master@1"
         )
         with pytest.raises(PlatformError, match=r"add redis\.hand_over"):  # no server gets a signal that may end it
-            check_successor(
-                SimpleNamespace(component_classes=ALL, instances=instances, services=dict), "redis/master@1"
-            )
+            check_successor(fake_target(component_classes=ALL, instances=instances, services=dict), "redis/master@1")
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
-        check_successor(SimpleNamespace(component_classes=ALL, instances=instances), "redis/master@1")
+        check_successor(fake_target(component_classes=ALL, instances=instances), "redis/master@1")
 
 
 FROM_VICTIM = "configuration: {who: {type: env, key: VICTIM, default: vault/leader}}  # ${region}"

@@ -22,7 +22,8 @@ from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.holding import HOLDER, holding
+from chaosblink.platforms.holding import holding
+from chaosblink.system.holder import HOLDER
 from tests.support.process_target import ProcessTarget
 
 RUN = """

@@ -20,7 +20,7 @@ from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
-from chaosblink.platforms import Instance, PlatformError
+from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.waiting import until
 from tests.support.claims import free_port
@@ -173,7 +173,7 @@ def test_a_restarted_driver_undoes_its_open_faults(driver: Any) -> None:
     assert _running(driver, "worker")
 
 
-class Cluster:
+class Cluster(Target):
     """A minimal cluster target for node faults: two pods on one node, one on another, none on a third."""
 
     kind, name, options = "kubernetes", "nodes-test", ""
@@ -185,6 +185,9 @@ class Cluster:
         places = {"postgresql-0": "worker", "vault-1": "worker", "vault-2": "suite"}
         found = [Instance(name, name.split("-")[0], 0, "", 0, node) for name, node in places.items()]
         return [instance for instance in found if component in (None, instance.component)]
+
+    def services(self) -> dict[str, Any]:
+        return {}
 
     def cannot(self, _fault: str) -> str:
         return ""

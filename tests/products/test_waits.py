@@ -9,6 +9,7 @@ import pytest
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import waits
 from chaosblink.products.postgresql.failover.repmgr_conf import parsed
+from tests.support.fake_target import fake_target
 from tests.support.servers.provider import serving
 
 REPMGR = "node_id=1\nfailover='automatic'\n#reconnect_attempts=1\nreconnect_interval = '5'\n"
@@ -53,7 +54,7 @@ def test_patronis_api_is_asked_only_at_the_servers_own_address_or_in_its_contain
 
     servers = [Instance(at, "postgresql", 0, at, 5432, "node") for at in ("127.0.0.1", other)]
     parts = {"postgresql": SimpleNamespace(place=place)}
-    target = SimpleNamespace(parts=parts, instances=lambda _: servers, output_of=inside)
+    target = fake_target(parts=parts, instances=lambda _: servers, output_of=inside)
     with serving(lambda request, _: (200, {"ttl": 45}) if request.path == "/config" else (404, "")) as port:
         monkeypatch.setattr(waits, "PATRONI_PORT", port)
         found = waits.of_patroni(waits._from_patroni(target, servers[0]))

@@ -12,6 +12,7 @@ import pytest
 from chaosblink.history import MACHINE, OWN_LOAD, Event, write_lines
 from chaosblink.runs import headroom, streams, watch
 from chaosblink.runs.round import timed_from_its_end
+from tests.support.fake_target import fake_target
 from tests.support.synthetic_history import T0, history
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -88,7 +89,7 @@ def test_a_line_that_is_half_written_is_read_later(tmp_path):
 def unmet(recording, tmp_path):
     """A function that returns what a fault would still wait for."""
     experiment = SimpleNamespace(component="vault", name="vault-leader-kill")
-    clients = streams.Streams(SimpleNamespace(services=dict), tmp_path, experiment)
+    clients = streams.Streams(fake_target(services=dict), tmp_path, experiment)
     clients.watch = recording.watch
     return lambda: clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
 

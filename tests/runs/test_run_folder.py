@@ -16,6 +16,7 @@ import redis
 from blinkchamber.chart import stand_ins
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import run_folder
+from tests.support.fake_target import fake_target
 
 
 @pytest.fixture(autouse=True)
@@ -79,7 +80,7 @@ def test_a_full_disk_is_detected_before_anything_starts(tmp_path: Path, monkeypa
 
 @pytest.mark.parametrize(("deployed", "named"), [((), set()), (("postfix", "volume"), {"Mailu", "Longhorn"})])
 def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[str]) -> None:
-    target = SimpleNamespace(kind="local", settings={}, instances=lambda name: [name] * (name in deployed))
+    target = fake_target(kind="local", settings={}, instances=lambda name: [name] * (name in deployed))
     assert set(stand_ins.of(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
 
 

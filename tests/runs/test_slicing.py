@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 from chaosblink.history import APPLICATIONS, FinalRead, Operation, write_lines
 from chaosblink.runs.streams import Span, Streams, share_out
+from tests.support.fake_target import fake_target
 
 
 def logins(folder: Path) -> list[int]:
@@ -49,7 +50,7 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
     stored = ["stock-not-logged-yet"]
     monkeypatch.setattr("chaosblink.runs.streams.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)])
     monkeypatch.setattr("chaosblink.clients.stores.written_to", lambda _: [])
-    clients = Streams(SimpleNamespace(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
+    clients = Streams(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
     clients.told = make_dataclass("Spec", ["paths", "instances"])([], [])
     (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)
 

@@ -1,7 +1,6 @@
 """A storm follows from its seed, stays within what the platform promises, and can be replayed."""
 
 import shlex
-from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
@@ -15,6 +14,7 @@ from chaosblink.experiments.storm_plan import Drawn, Wave, draw
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.store import Redis
 from chaosblink.runs import storm
+from tests.support.fake_target import fake_target
 
 IN_STORMS = {"kill", "pause", "isolate", "delay", "packet-loss", "slow-disk", "full-disk", "clock-jump"}
 
@@ -38,7 +38,7 @@ def test_five_minutes_have_every_fault_and_never_two_in_one_store():
 
 
 def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
-    target = SimpleNamespace(
+    target = fake_target(
         services=lambda: dict.fromkeys(["postgresql", "redis", "vault"]),
         kind="local",
         cannot=lambda fault: "loopback" if fault == "isolate" else "",
@@ -79,7 +79,7 @@ def test_a_bad_storm_is_refused_in_one_line(words):
 
 
 def test_a_wave_whose_fault_fails_is_undone(monkeypatch):
-    undone, target = [], SimpleNamespace(kind="kubernetes", cannot=lambda _: "")
+    undone, target = [], fake_target(kind="kubernetes", cannot=lambda _: "")
     monkeypatch.setattr(storm, "rollback", undone.append)
     with pytest.raises(faults.FaultError, match="needs a local platform"):
         storm._carry_out(target, Wave(1, [Drawn("clock-jump", "vault/leader")], 6, 1))

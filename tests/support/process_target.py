@@ -14,7 +14,7 @@ import subprocess
 import sys
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import psutil
 
@@ -29,7 +29,7 @@ TREE = ["sh", "-c", "sleep 600 & sleep 600 & wait"]
 TREE_SIZE = 3
 
 
-class ProcessTarget:
+class ProcessTarget(Target):
     """Target interface over plain child processes; nothing restarts what ends unless a test does."""
 
     kind = "local"
@@ -55,6 +55,9 @@ class ProcessTarget:
         lines = [json.loads(path.read_text()) for path in sorted(self.state.glob("*.instance"))]
         found = [Instance(**{name: text for name, text in line.items() if name != "command"}) for line in lines]
         return [instance for instance in found if component in (None, instance.component)]
+
+    def services(self) -> dict[str, Any]:
+        return {}
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         main = self._main(instance)
@@ -149,7 +152,7 @@ def main(state: str, *entry: str) -> None:
     """Do what a guardian does for the target of that state."""
 
     def opened(name: str | None = None) -> Target:  # noqa: ARG001
-        return cast(Target, ProcessTarget(Path(state)))
+        return ProcessTarget(Path(state))
 
     guardian.open_target = opened
     sys.exit(guardian.main(*entry))

@@ -15,13 +15,13 @@ from chaosblink.faults.verbs import NOT_CONNECTED, Span, first_drop
 from chaosblink.injection.hosted.fault import PROOF_S, server_behind, timed
 from chaosblink.injection.partition_proof import PartitionProof
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.holding import HOLDER
 from chaosblink.platforms.hosts import lifelines, reach, rules
 from chaosblink.platforms.hosts.client_side import ClientSide
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import own_network_id
 from chaosblink.platforms.hosts.shell import Failed, Shell, assigned
 from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.system.holder import HOLDER
 
 TRIAL_S = 10
 """Seconds after which a machine ends its partition by itself, unless the run has shown that ssh still works."""

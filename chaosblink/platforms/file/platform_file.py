@@ -113,7 +113,7 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
         if kind not in sources and all_sources(entry.get(ACCOUNT)):
             its = components.entry_of(kind)
             try:
-                plain[kind] = urls.with_url_values(its, entry, its._from_caller(entry))
+                plain[kind] = urls.with_url_values(its, entry, its.from_caller(entry))
             except ValueError as error:
                 raise FileError(f"{path}: {kind}: {error}") from None
     return plain, sources

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from chaosblink import components
-from chaosblink.components.entry import _NAMES
+from chaosblink.components.entry import CERTIFIED_NAMES
 from chaosblink.components.other_servers import PREFIX, is_other
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, entrances
 from chaosblink.platforms.file.path_keys import without_header_values
@@ -233,7 +233,7 @@ class HostsTarget(FileTarget):
             raise PlatformError("its end was not found when the round began; check the entry's `log` and `sudo`")
         return self.server(instance).log(int(after))
 
-    def _own_secrets(self, instance: Instance) -> list[str]:
+    def own_secrets(self, instance: Instance) -> list[str]:
         server = self.server(instance)
         variables = engine.variables(server.inspected()) if isinstance(server, Container) else {}
         return [
@@ -254,8 +254,8 @@ class HostsTarget(FileTarget):
     def _service_of(self, part: Part) -> Service:
         first = next(server for kind, server in self.servers.values() if kind == part.kind)
         service = accounts.service_of(part, first, self._private)
-        if part.place != ENDPOINT and part.entry._checks_names(service):
-            service.settings[_NAMES] = ",".join(dict.fromkeys(filter(None, self._names_of(part))))
+        if part.place != ENDPOINT and part.entry.checks_names(service):
+            service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._names_of(part))))
         return service
 
     def _names_of(self, store: Part) -> Iterator[str]:

@@ -12,14 +12,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from chaosblink.components.target import Target
 from chaosblink.instances import Instance, Lifetime, PlatformError
-from chaosblink.platforms.holding import handed_on
-from chaosblink.platforms.interface import Target
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
+from chaosblink.system.holder import handed_on
 from chaosblink.system.state import write_private
 
 

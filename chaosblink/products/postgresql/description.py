@@ -10,12 +10,12 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, _Likely
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, Likely
 from chaosblink.components.entry import (
-    _BUDGET,
-    _BUDGET_SETTING,
-    _NAMES,
     CA,
+    CERTIFIED_NAMES,
+    CONNECTION_BUDGET,
+    CONNECTION_BUDGET_SETTING,
     TLS,
     TLS_SETTING,
     USERNAME,
@@ -23,7 +23,7 @@ from chaosblink.components.entry import (
     Setting,
     Url,
     Values,
-    _refuse_unknown_security,
+    refuse_unknown_security,
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
@@ -78,7 +78,7 @@ _OTHER_TIMEOUTS = {
 """The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
 CRL = "sslcrl"
 NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
-"""Environment variable: the service's setting `_NAMES`."""
+"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
 _TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
 PROTECTIONS = {
     "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
@@ -140,11 +140,11 @@ class PostgresqlEntry(Entry):
         "patroni_api": Setting("a port, or URLs without a login, as in https://db1:8008", rf"{_PORT}|{_URLS}"),
         "etcd": Setting("URLs without a login, as in https://etcd1:2379", _URLS),
         "repmgr_conf": Setting("a path, as in /etc/repmgr.conf", r"/[^\x00-\x1f]+"),
-        _BUDGET: _BUDGET_SETTING,
+        CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
         TLS: TLS_SETTING,
         **LIBPQ_SETTINGS,
     }
-    _usual_budget, _counts_connections = 50, True
+    usual_budget, counts_connections = 50, True
     needs_account = True
     account = ("username", "password", "dbname")
     optional_account = (CA, CRL, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
@@ -168,26 +168,26 @@ class PostgresqlEntry(Entry):
                 said[closest] = str(int(options[name]) * factor)
         own = as_libpq_parameters(options)
         whole = _with_callers(own)
-        if not url._has_port and (port := whole.get("port")) and {port} != {str(each) for _, each in url.hosts}:
+        if not url.has_port and (port := whole.get("port")) and {port} != {str(each) for _, each in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
         said |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(whole)
         return {name: value for name, value in said.items() if value}
 
     @classmethod
-    def _from_caller(cls, written: Mapping[str, Any]) -> Values:
+    def from_caller(cls, written: Mapping[str, Any]) -> Values:
         """Protect a password from PGPASSWORD as psql would."""
         if written["account"].get("password") != "env:PGPASSWORD" or written.keys() & {TLS, "sslmode"}:
             return {}
         return _protections(_with_callers({}))
 
     @classmethod
-    def _checks_names(cls, service: Service) -> bool:
+    def checks_names(cls, service: Service) -> bool:
         return service.value("sslmode") == "verify-full" or service.has("patroni_password")
 
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:
         """Pass on the names that the servers' certificates may have."""
-        return {NAMES_VARIABLE: service.value(_NAMES)} if service.has(_NAMES) else {}
+        return {NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
@@ -203,7 +203,7 @@ def as_libpq_parameters(options: Mapping[str, str]) -> Values:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
     pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
     own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
-    _refuse_unknown_security(own, (*SECURITY_PARAMETERS, *_UNSUPPORTED, *_HARMLESS))
+    refuse_unknown_security(own, (*SECURITY_PARAMETERS, *_UNSUPPORTED, *_HARMLESS))
     meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
     found = {name: value for each in (*meanings, own) for name, value in each.items()}
     if own.get("sslmode", "prefer") not in SSLMODES:
@@ -374,7 +374,7 @@ class PostgresqlAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it, and a pooler's wait."""
         if Cause.POOLER_BACKS_OFF in self.causes(failure):
-            yield _Likely(
+            yield Likely(
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
                 "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients.",
             )
@@ -384,7 +384,7 @@ class PostgresqlAdvice(Advice):
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
         is_patronis = name == SYNC_STANDBY_NAMES and settings.get(MANAGED_BY) == PATRONI
         what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
-        yield _Likely(
+        yield Likely(
             cause, f"Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."
         )
 

@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 
 from chaosblink.components.questions import PATIENCE_S
-from chaosblink.components.tls import _certified
+from chaosblink.components.tls import matching_name
 from chaosblink.system.state import write_private
 
 MANY = 10
@@ -41,7 +41,7 @@ def narrowed(ca_file: str, host: str, port: int) -> str:
 def certified_name(ca_file: str, host: str, port: int, names: Sequence[str]) -> str:
     """Return the first of these names that a server's certificate has; empty if it has none, or is silent."""
     with suppress(OSError), _handshake(ca_file, host, port) as secured:
-        return _certified(secured.getpeercert(), names)
+        return matching_name(secured.getpeercert(), names)
     return ""
 
 

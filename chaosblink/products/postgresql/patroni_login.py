@@ -6,9 +6,9 @@ from typing import Any
 
 import httpx
 
-from chaosblink.components.entry import _NAMES
+from chaosblink.components.entry import CERTIFIED_NAMES
 from chaosblink.components.rules import NotChecked
-from chaosblink.components.tls import _certified
+from chaosblink.components.tls import matching_name
 from chaosblink.instances import Service
 from chaosblink.products.postgresql.description import TLS_MODES
 
@@ -19,14 +19,14 @@ def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
     schemes, mode = {each.scheme for each in listed}, service.value("sslmode")
     if api.scheme == "http" and "http" not in schemes and (schemes or mode in TLS_MODES):
         raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
-    if not service.has(_NAMES) or not ("https" in schemes or mode == "verify-full"):
+    if not service.has(CERTIFIED_NAMES) or not ("https" in schemes or mode == "verify-full"):
         return {}
-    names = [*(each.host for each in listed), *service.value(_NAMES).split(",")]
+    names = [*(each.host for each in listed), *service.value(CERTIFIED_NAMES).split(",")]
 
     def trace(event: str, facts: dict[str, Any]) -> None:
         if event != "connection.start_tls.complete":
             return
-        if not _certified(facts["return_value"].get_extra_info("ssl_object").getpeercert(), names):
+        if not matching_name(facts["return_value"].get_extra_info("ssl_object").getpeercert(), names):
             facts["return_value"].close()
             raise NotChecked(f"the certificate of {api} has none of the servers' names", "list it in patroni_api")
 

@@ -133,7 +133,7 @@ class Postgresql(Server):
         ask(EMPTY_COMMIT)
         return True
 
-    def _size_if_leading(self, instance: Instance) -> Size | None:
+    def size_if_leading(self, instance: Instance) -> Size | None:
         """Return the size of the databases to which the account may connect."""
         [size] = self.ask(instance, _SIZE)
         return None if size["bytes"] is None else Size(int(size["bytes"]), turnover=int(size["turnover"] or 0))
@@ -247,7 +247,7 @@ class Postgresql(Server):
         from chaosblink.products.postgresql import waits  # imports client libraries
 
         connect = self.administrator if self.has_administrator else self.client
-        return waits.of_standby(self._target, connect) + self._waits_of_service()
+        return waits.of_standby(self.target, connect) + self._waits_of_service()
 
     def _waits_of_service(self) -> list[Wait]:
         from chaosblink.products.postgresql import waits
@@ -287,7 +287,7 @@ class Postgresql(Server):
         return libpq.account_of(self.service)
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
-        address = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
+        address = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
         if not instance and self.service.has(LISTED):
             address = (self.service.address, self.service.port)
         parameters = libpq.parameters(*address, *account) | libpq.for_service(self.service, *address)

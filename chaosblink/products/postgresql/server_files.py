@@ -13,7 +13,7 @@ from chaosblink.products.postgresql.failover.apis import inside
 from chaosblink.products.postgresql.failover.repmgr_conf import Files
 
 if TYPE_CHECKING:
-    from chaosblink.components.deployment import Deployment
+    from chaosblink.components.target import Target
 
 Connection = psycopg.Connection[Any]
 READ = "SELECT pg_read_file(%s, 0, 1000000, true)"
@@ -36,7 +36,7 @@ def patroni_configuration(link: Connection) -> str:
 
 
 def repmgr_conf(
-    target: Deployment, server: Instance, link: Connection, reads_files: bool, *tried_first: str
+    target: Target, server: Instance, link: Connection, reads_files: bool, *tried_first: str
 ) -> tuple[str, dict[str, str]]:
     """Return the path of a server's repmgr.conf, and its settings; both are empty if it is not found."""
     version = link.info.server_version // 10_000
@@ -58,7 +58,7 @@ def _through_sql(link: Connection) -> Files:
     return Files(read=partial(ask, READ), names_in=partial(ask, _LIST))
 
 
-def _through_shell(target: Deployment, server: Instance) -> Files:
+def _through_shell(target: Target, server: Instance) -> Files:
     def output(program: str, path: str) -> str | None:
         if not path.startswith("/"):
             return None  # only PostgreSQL resolves a path from its data directory

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
-from chaosblink.components.deployment import Abilities
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
@@ -25,7 +24,7 @@ from chaosblink.products.postgresql.server_files import Connection
 from chaosblink.system import scalars
 
 if TYPE_CHECKING:
-    from chaosblink.components.deployment import Deployment
+    from chaosblink.components.target import Target
 
 STANDBY = """
 SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, bigint, boolean)', 'execute'),
@@ -50,7 +49,7 @@ _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|re
 """PgPool's settings for one server end in its number, and override the general ones."""
 
 
-def of_standby(target: Deployment, connect: Callable[[Instance], Connection]) -> list[Wait]:
+def of_standby(target: Target, connect: Callable[[Instance], Connection]) -> list[Wait]:
     """Return the waits of Patroni or repmgr as the first standby has them, because the standbys decide."""
     for server in target.instances("postgresql"):
         with suppress(psycopg.Error), connect(server) as link:
@@ -75,9 +74,9 @@ def of_service(connect: Callable[[], Connection]) -> list[Wait]:
     return []
 
 
-def _from_patroni(target: Deployment, server: Instance) -> str:
+def _from_patroni(target: Target, server: Instance) -> str:
     """Return Patroni's configuration as JSON; empty if its API does not answer."""
-    service = Abilities(target).services().get(server.component, Service())
+    service = target.services().get(server.component, Service())
     named = addresses(service, "patroni_api")
     for address in named or [Address(PATRONI_PORT)]:
         with suppress(NotChecked, KeyError):
@@ -88,7 +87,7 @@ def _from_patroni(target: Deployment, server: Instance) -> str:
 
 def _kill_spares_patroni(target: Any) -> bool:
     """Return whether the entry names only PostgreSQL's own process. A container, pod or unit includes Patroni."""
-    parts = Abilities(target).parts
+    parts = target.parts
     written = parts["postgresql"].written.get("pid_file") if parts else None
     if written is None:
         return False

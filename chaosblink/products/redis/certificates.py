@@ -13,7 +13,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA, UNVERIFIED, _certified
+from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA, UNVERIFIED, matching_name
 from chaosblink.products.redis.description import NAMES_VARIABLE
 
 
@@ -39,7 +39,7 @@ async def _log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
 def _check(secured: Any, ca_file: str, names: Sequence[str]) -> None:
     from redis.exceptions import ConnectionError as Refusal  # a report needs no client library
 
-    if names and not _certified(secured.getpeercert(), names):
+    if names and not matching_name(secured.getpeercert(), names):
         raise Refusal(f"certificate verify failed: mismatch, it is issued for none of {', '.join(names)}")
     if ca_file and not names:
         trusted = _without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)

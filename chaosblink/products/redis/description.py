@@ -9,18 +9,18 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, _Likely
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Cause, Failure, Likely
 from chaosblink.components.entry import (
-    _BUDGET,
-    _BUDGET_SETTING,
-    _NAMES,
     CA,
+    CERTIFIED_NAMES,
+    CONNECTION_BUDGET,
+    CONNECTION_BUDGET_SETTING,
     TLS,
     Entry,
     Setting,
     Url,
     Values,
-    _refuse_unknown_security,
+    refuse_unknown_security,
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
@@ -49,7 +49,7 @@ USERNAME = Setting("a name")
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
 NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
-"""Environment variable: the service's setting `_NAMES`."""
+"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
 _NO = ("0", "f", "false", "n", "no")
 """The values that turn a switch in redis-py's URLs off."""
 _SECONDS = Setting("seconds above 0, as in 0.5", r"(?=.*[1-9])\d{0,5}\.?\d{1,6}")
@@ -63,11 +63,11 @@ class RedisEntry(Entry):
     settings: ClassVar = {
         "username": USERNAME,
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
-        _BUDGET: _BUDGET_SETTING,
+        CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
         **dict.fromkeys(TIMEOUTS, _SECONDS),
         TLS: Setting("true, false, ca-only or unverified", "yes|no|ca-only|unverified", in_cluster=False),
     }
-    _usual_budget = 400
+    usual_budget = 400
     has_service, may_have_service = False, True
     account = ("password",)
     optional_account = ("username", CA, "tls.crt", "tls.key")
@@ -85,7 +85,7 @@ class RedisEntry(Entry):
         return {name: value for name, value in (said | _tls_of(url)).items() if value}
 
     @classmethod
-    def _checks_names(cls, service: Service) -> bool:
+    def checks_names(cls, service: Service) -> bool:
         return service.value(TLS) == "yes"
 
     @classmethod
@@ -107,7 +107,7 @@ class RedisEntry(Entry):
         certificate = service.files.get("certificate", "")
         by_address = {} if service.has(ENDPOINT) and service.value(TLS) == "yes" else {BY_ADDRESS: "yes"}
         unverified = {UNVERIFIED: "yes"} if service.value(TLS) == "unverified" else {}
-        names = {NAMES_VARIABLE: service.value(_NAMES)} if service.has(_NAMES) else {}
+        names = {NAMES_VARIABLE: service.value(CERTIFIED_NAMES)} if service.has(CERTIFIED_NAMES) else {}
         return {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: certificate} | by_address | unverified | names
 
 
@@ -115,7 +115,7 @@ def _tls_of(url: Url) -> Values:
     """Return a URL's TLS settings; ValueError for an option about security that our clients would ignore."""
     options = {name: value.lower() for name, value in url.options.items()}
     switches, details = ("ssl", "tls"), ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *URL_FILES)
-    _refuse_unknown_security(options, (*switches, *details))
+    refuse_unknown_security(options, (*switches, *details))
     is_unverified = options.get("ssl_cert_reqs", "").removeprefix("cert_") == "none"
     if url.scheme not in ("rediss", "valkeys") and all(options.get(name, "no") in _NO for name in switches):
         if options.keys() & details and not (is_unverified or options.keys() & switches):
@@ -238,21 +238,21 @@ class RedisAdvice(Advice):
         """Name a restart without data, or else the asynchronous replication."""
         restarted = RETURNS_AS_MASTER.search(failure.experiment) if failure.restarted is None else failure.restarted
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
-            yield _Likely(
+            yield Likely(
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
                 "replicas copied it: appendonly is no.",
                 "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
                 f"a restart with the new setting can lose all data. {_FOR_COMMANDS}.",
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
-            yield _Likely(
+            yield Likely(
                 "Redis probably lost writes because its master acknowledges them before a replica has them.",
                 "Let applications send `WAIT` after writes that must survive. "
                 f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss to about "
                 "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
             )
         if Cause.NO_QUORUM in self.causes(failure) and not failure.lost_writes:
-            yield _Likely(
+            yield Likely(
                 "The Sentinels had no majority for a failover.",
                 f"Start the missing ones. If they are gone for good, {_FOR_COMMANDS}.",
             )

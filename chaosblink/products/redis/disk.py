@@ -19,7 +19,7 @@ class RedisDisk(Disk):
     script = Path(__file__).with_name("disk.sh").read_text(encoding="utf-8")
 
     def lacks(self) -> str:
-        with suppress(redis.RedisError, KeyError), self._server.client(self._instance) as client:
+        with suppress(redis.RedisError, KeyError), self._client() as client:
             if (info := client.info())["aof_enabled"]:
                 return ""
             if int(info["redis_version"].partition(".")[0]) < 7:
@@ -30,7 +30,7 @@ class RedisDisk(Disk):
 
     def prompt(self, is_full: bool) -> bool:
         """Ask for a snapshot, unless the last one has already shown the state of the disk."""
-        with suppress(redis.RedisError, KeyError), self._server.client(self._instance) as client:
+        with suppress(redis.RedisError, KeyError), self._client() as client:
             info = client.info("persistence")
             if info["aof_enabled"] or (info["rdb_last_bgsave_status"] != "ok") == is_full:
                 return True

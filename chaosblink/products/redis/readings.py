@@ -193,7 +193,7 @@ def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] 
 
 def _lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
     words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", f"^[[:space:]]*({beginning})", file]
-    return [shlex.split(line) for line in servers._target.output_of(server, words, 2).splitlines()]
+    return [shlex.split(line) for line in servers.target.output_of(server, words, 2).splitlines()]
 
 
 @dataclass(frozen=True)

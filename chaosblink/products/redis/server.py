@@ -152,7 +152,7 @@ class Redis(_RedisOrSentinel):
         role, text = self.ask(instance, Commands((REPLICATION, ("INFO", "server"))))
         return replace(self.read([role], instance, self.known), identity=info_fields(text).get("run_id", ""))
 
-    def _size_if_leading(self, instance: Instance) -> Size | None:
+    def size_if_leading(self, instance: Instance) -> Size | None:
         """Return the keys of all databases, and the memory in use."""
         [text] = self.ask(instance, Commands((("INFO", "all"),), otherwise=(("INFO",),)))
         if (info := info_fields(text))["role"] != "master":

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import Advice, Cause, Failure, _Likely
+from chaosblink.components.advice import Advice, Cause, Failure, Likely
 from chaosblink.components.entry import (
-    _BUDGET,
-    _BUDGET_SETTING,
     CA,
+    CONNECTION_BUDGET,
+    CONNECTION_BUDGET_SETTING,
     TLS,
     TLS_SETTING,
     Entry,
@@ -37,11 +37,11 @@ class VaultEntry(Entry):
     settings: ClassVar = {
         "mount": Setting("the path of a KV v2 engine, as in secret", r"[\w-]+(/[\w-]+)*", default="secret"),
         "host": Setting("a name in lower case", "[a-z0-9][a-z0-9.-]*"),
-        _BUDGET: _BUDGET_SETTING,
+        CONNECTION_BUDGET: CONNECTION_BUDGET_SETTING,
         TLS: TLS_SETTING,
         "timeout": Setting("whole seconds, as in 5", r"[1-9]\d{0,4}"),
     }
-    _usual_budget = 100
+    usual_budget = 100
     needs_account = True
     account = ("token",)
     optional_account = (CA, ADMIN_TOKEN)
@@ -119,7 +119,7 @@ class VaultAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""
         if settings.get("seal") == "shamir" and Cause.SEALED in self.causes(failure):
-            yield _Likely(
+            yield Likely(
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
                 f"Unseal it, and {AUTO_UNSEAL_FIX}.",
             )

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from chaosblink.components.advice import _Likely
+from chaosblink.components.advice import Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
@@ -83,7 +83,7 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
             told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         likely = advice_for(settings, [each.source for each in broken], rounds)
-        advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
+        advice = [each.parts if isinstance(each, Likely) else cause_and_fix(each) for each in likely]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
         found.append(
             replace(

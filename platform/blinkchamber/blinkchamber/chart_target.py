@@ -8,7 +8,7 @@ from blinkchamber.chart import capacity, stand_ins
 from blinkchamber.chart.description import services
 from blinkchamber.components import ALL, identity
 from chaosblink.instances import Services
-from chaosblink.platforms.interface import Target
+from chaosblink.platforms import Target
 
 if TYPE_CHECKING:
     from chaosblink.clients.extras import Extras

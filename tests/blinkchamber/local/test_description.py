@@ -9,7 +9,6 @@ from blinkchamber.chart.as_platform_file import printed
 from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
-from chaosblink import components
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms.file import platform_file
 
@@ -38,7 +37,10 @@ def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: p
 
 
 def test_a_run_records_the_version_of_every_component_and_the_stand_ins(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(components, "of", lambda _target, name: SimpleNamespace(version=lambda: f"{name} 1"))
+    def server_class(name: str, _replacements: object) -> object:
+        return lambda _target: SimpleNamespace(version=lambda: f"{name} 1")
+
+    monkeypatch.setattr("chaosblink.components.target.registry", SimpleNamespace(server_class=server_class))
     target = LocalTarget.__new__(LocalTarget)
     target.layout = Layout("own", load_values(), "127.18.9", False)
     target.settings = target.layout.values

@@ -48,7 +48,7 @@ def helped(pods, folder, command):
 
 def test_only_a_restarted_server_is_helped_and_reads_its_secret(pods, tmp_path):
     target, timeline = helped(pods, tmp_path, f"tee -a {tmp_path}/{{name}}-{{address}}"), tmp_path / "timeline"
-    with after_start._attending_pods(target, timeline):
+    with after_start.attending_pods(target, timeline):
         pods.started("b", "second")
         until(timeline.exists, 20, "the suite helps")
     assert (tmp_path / "b-127.0.0.1:6379").read_text() == "first-of-the-keys\nsecond-of-the-keys\n"
@@ -64,7 +64,7 @@ def test_a_rollback_helps_its_restarted_victims_once_and_hides_what_the_command_
     target = helped(pods, tmp_path, "sh -c 'cat >&2; exit 3'")
     fault = SimpleNamespace(victims=[SimpleNamespace(instance=name) for name in "ab"], wall="2021-01-01T00:00:00+0000")
     for _ in range(2):
-        after_start._after_undo(target, fault)
+        after_start.after_undo(target, fault)
     assert caplog.messages == ["after_start of b has failed: sh in b ended with 3: [left out] [left out]"]
 
 

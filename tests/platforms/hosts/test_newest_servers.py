@@ -9,7 +9,7 @@ import redis
 
 from chaosblink import components
 from chaosblink.faults.slow_link import Delay
-from chaosblink.injection.on_hosts import _all_kinds
+from chaosblink.injection.on_hosts import fault_names
 from chaosblink.injection.stages import peers_of
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
@@ -61,7 +61,7 @@ def servers(request, tmp_path_factory):
         yield made
 
 
-@pytest.mark.parametrize("fault", _all_kinds())
+@pytest.mark.parametrize("fault", fault_names())
 def test_a_fault_hits_the_leader_and_all_servers_work_after_its_undo(servers, fault, tmp_path):
     content, write, until_steady = servers
     until_steady()

@@ -19,7 +19,7 @@ from chaosblink import components
 from chaosblink.cli import conformance_command
 from chaosblink.clients.spec import Spec
 from chaosblink.components import own_machine, passwords
-from chaosblink.components.entry import _NAMES, CA
+from chaosblink.components.entry import CA, CERTIFIED_NAMES
 from chaosblink.components.rules import NotChecked
 from chaosblink.discovery.members import Member, seen_from_here
 from chaosblink.instances import Service
@@ -332,7 +332,8 @@ def test_a_login_that_patroni_refuses_is_sent_once(caller):
 def test_a_members_api_is_checked_like_the_named_one(tmp_path, name, said, logins):
     settings = {"patroni_api": "https://db1.test:8008", "patroni_username": "reader", "patroni_password": PASSWORD}
     service = Service(
-        settings=settings | {_NAMES: "db2.test"}, files={CA: moving_servers.certify(tmp_path, api=[name or "a"])}
+        settings=settings | {CERTIFIED_NAMES: "db2.test"},
+        files={CA: moving_servers.certify(tmp_path, api=[name or "a"])},
     )
     with web({"/patroni": 401}, name and tmp_path / "api") as (port, sent), pytest.raises(NotChecked, match=said):
         apis.ask(service, "patroni", apis.Address(port, HERE), "/patroni")

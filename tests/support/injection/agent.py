@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from chaosblink.platforms import Instance
+from chaosblink.platforms import Instance, Target
 
 
 class Cuts:
@@ -27,7 +27,7 @@ class Cuts:
         return 1 if self.asked and self.asked[-1] != "mend" else None
 
 
-class Cluster:
+class Cluster(Target):
     """A minimal cluster target for faults."""
 
     kind, name, options = "kubernetes", "agents-test", ""
@@ -38,6 +38,9 @@ class Cluster:
     def instances(self, component: str | None = None) -> list[Instance]:
         found = [Instance(name, "postgresql", n, "", 0, "worker2") for n, name in enumerate(sorted(self._asked))]
         return [instance for instance in found if component in (None, instance.component)]
+
+    def services(self) -> dict[str, Any]:
+        return {}
 
     def cannot(self, _fault: str) -> str:
         return ""

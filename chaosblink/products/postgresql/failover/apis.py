@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 import httpx
 
 from chaosblink.components import passwords
-from chaosblink.components.deployment import Abilities, Deployment
 from chaosblink.components.rules import NotChecked
+from chaosblink.components.target import Target
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, Service, one_line
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES
@@ -78,7 +78,7 @@ def addresses(service: Service, key: str) -> list[Address]:
 
 def inside(target: Any, server: Instance, *words: str) -> str:
     """Return a command's output in a server's own container or machine; empty where the place offers none."""
-    if (parts := Abilities(target).parts) and parts[server.component].place in (CONTAINERS, MACHINES):
+    if (parts := target.parts) and parts[server.component].place in (CONTAINERS, MACHINES):
         with suppress(PlatformError):
             return str(target.output_of(server, list(words), 5))
     return ""
@@ -196,9 +196,9 @@ class PatroniPages:
     """Whether it is only the usual port. At a shared address, that may be another program's."""
 
     def __call__(self, servers: Postgresql, server: Instance) -> dict[str, Row]:
-        return self.read(servers._target, servers.service, server, *_PAGES)
+        return self.read(servers.target, servers.service, server, *_PAGES)
 
-    def read(self, target: Deployment, service: Service, server: Instance, *paths: str) -> dict[str, Row]:
+    def read(self, target: Target, service: Service, server: Instance, *paths: str) -> dict[str, Row]:
         """Ask from this machine, or else in the server's own place."""
         refusal = None
         try:
@@ -215,10 +215,10 @@ class PatroniPages:
             raise refusal
         return {}
 
-    def _from_here(self, target: Deployment, server: Instance) -> Address | None:
+    def _from_here(self, target: Target, server: Instance) -> Address | None:
         if self.at.host:
             return self.at
-        forwarded = Abilities(target).forwarded(server, self.at.port)
+        forwarded = target.forwarded(server, self.at.port)
         is_shared = sum(each.address == server.address for each in target.instances(server.component)) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None

@@ -11,7 +11,6 @@ from functools import partial
 
 import httpx
 
-from chaosblink.components.deployment import Abilities
 from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexamined
 from chaosblink.instances import Instance, Service
 from chaosblink.platforms.file.place_keys import CLUSTER, CONTAINERS
@@ -73,7 +72,7 @@ def quorum(servers: Servers) -> Found:
 
 def _is_kubernetes(servers: Servers) -> bool:
     """With Kubernetes as its store, each Patroni keeps its member's record in an annotation of its pod."""
-    record = Abilities(servers.component._target).annotations(servers.leader).get("status", "")
+    record = servers.component.target.annotations(servers.leader).get("status", "")
     return "etcd" not in servers.entry and '"api_url"' in record
 
 
@@ -85,7 +84,7 @@ def _is_apart(servers: Servers, voters: list[_Voter]) -> bool:
 
 
 def _place(servers: Postgresql) -> str:
-    return str(parts[servers.name].place) if (parts := Abilities(servers._target).parts) else ""
+    return str(parts[servers.name].place) if (parts := servers.target.parts) else ""
 
 
 def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
@@ -119,7 +118,7 @@ def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> 
 def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:
     """Return nothing for a member on the loopback, which may be in this container or in one that shares its network."""
     with suppress(ValueError):
-        asked, members = json.loads(inside(servers._target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
+        asked, members = json.loads(inside(servers.target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
         found = [_placed(each, asked, is_healthy) for each, is_healthy in members]
         return [] if any(is_loopback(each.host) for each in found) else found
     return []

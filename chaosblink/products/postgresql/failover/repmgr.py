@@ -97,7 +97,7 @@ class _NodeReader:
                 by_id = {row["node_id"]: row for row in records}
                 paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
                 reads_files = bool(readings.query_rows(link, ALLOWED, [READ_FILE]))
-                path, conf = server_files.repmgr_conf(servers._target, server, link, reads_files, *paths)
+                path, conf = server_files.repmgr_conf(servers.target, server, link, reads_files, *paths)
                 if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
                     daemon["id"] = int(conf["node_id"])
                 return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)

@@ -7,7 +7,7 @@ from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.components.redis import Redis, sentinels_have_password
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
-from chaosblink.platforms.interface import Target
+from chaosblink.platforms import Target
 
 
 def services(target: Target) -> Services:

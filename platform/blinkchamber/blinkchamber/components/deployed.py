@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+from typing import Any, ClassVar, Protocol
 
 from chaosblink.components.entry import CA
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, Service, Services
-
-if TYPE_CHECKING:
-    from chaosblink.platforms import Target
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +81,6 @@ class _Account(Service):
 class Deployed(Server):
     """A component of the chart. Without `settings` or `secrets`, its question names the secret that it needs."""
 
-    _target: Target
     name = ""
     groups: tuple[Group, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""
@@ -108,7 +104,7 @@ class Deployed(Server):
 
     def services(self) -> Services:
         """Return only its own part of the description."""
-        account = _Account(settings=dict(self.settings), files=dict(self.secrets), target=self._target)
+        account = _Account(settings=dict(self.settings), files=dict(self.secrets), target=self.target)
         return {self.name: account} if self.settings or self.secrets else {}
 
     def roles(self) -> dict[str, str]:

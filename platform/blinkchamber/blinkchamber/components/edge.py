@@ -42,8 +42,8 @@ class Edge(Deployed):
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
         """An HTTP client of the entrance, or of one instance."""
-        address = (instance.address, instance.port) if instance else self._target.endpoint("identity")
-        return https.client(self._target, *address, host=HOST)
+        address = (instance.address, instance.port) if instance else self.target.endpoint("identity")
+        return https.client(self.target, *address, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
         """Version of HAProxy, from its exporter."""

@@ -53,8 +53,8 @@ class Identity(server.Identity, Deployed):
             plain = https.plain(instance.address, instance.port)
             plain.headers["Host"] = HOST  # ZITADEL finds its instance by it
             return plain
-        place = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
-        return https.client(self._target, *place, host=HOST)
+        place = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
+        return https.client(self.target, *place, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
         """Read from its metrics. The stand-in must never be mistaken for it."""
@@ -71,5 +71,5 @@ class Identity(server.Identity, Deployed):
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""
-        leaves = edge.leave_ms(self._target)
+        leaves = edge.leave_ms(self.target)
         return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})

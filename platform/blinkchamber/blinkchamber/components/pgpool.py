@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
 from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
-from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import Answer, Known, Redundancy
+from chaosblink.components.target import Target
 from chaosblink.instances import Instance, name_at
 from chaosblink.products.postgresql.server import Sql
 
@@ -42,7 +42,7 @@ class Pgpool(Deployed):
     # every server for its other ones, which takes a quarter of a core when it is polled.
     question = Sql(b"SHOW pool_health_check_stats")
 
-    def __init__(self, target: Deployment) -> None:
+    def __init__(self, target: Target) -> None:
         super().__init__(target)
         self._postgresql = Postgresql(target)
 
@@ -91,7 +91,7 @@ class Pgpool(Deployed):
 
     def version_of(self, instance: Instance) -> str:
         """Read it from the log, because PgPool 4.3 returns a row for SHOW pool_version only to psql."""
-        found = re.findall(r"successfully started\. version (\S+)", self._target.log(instance))
+        found = re.findall(r"successfully started\. version (\S+)", self.target.log(instance))
         return found[-1] if found else ""
 
     def nodes(self, instance: Instance) -> list[dict[str, Any]]:

@@ -47,7 +47,7 @@ class Redis(server.Redis, Deployed):
 
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """Reach the master of set 1 through the edge."""
-        return super().client(instance) if instance else self.client_at(*self._target.endpoint("redis-master"))
+        return super().client(instance) if instance else self.client_at(*self.target.endpoint("redis-master"))
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
         """Each replica must also accept a promotion, which it refuses until it has the writes that it missed."""
@@ -74,7 +74,7 @@ class Sentinel(server.Sentinel, Deployed):
 
     def services(self) -> Services:
         """Return no account if they have no password, because they would refuse one."""
-        return super().services() if sentinels_have_password(self._target.settings) else {}
+        return super().services() if sentinels_have_password(self.target.settings) else {}
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:

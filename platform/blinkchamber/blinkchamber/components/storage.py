@@ -41,7 +41,7 @@ class Volume(Deployed):
 
     def redundant(self) -> Redundancy:
         """Every replica has every write. In a cluster, files are on its StorageClass instead."""
-        if self._target.kind != "local":
+        if self.target.kind != "local":
             return Redundancy(True, "not deployed: the cluster has its own volumes")
         states = self.states()
         missing = [f"{name} {state}" for name, state in states.items() if state != "RW"]
@@ -67,11 +67,11 @@ class Replica(Deployed):
 
     def redundant(self) -> Redundancy:
         """The controller's answer, because a returning replica is rebuilt first."""
-        return Volume(self._target).redundant()
+        return Volume(self.target).redundant()
 
     def bound(self) -> Bound:
         """The controller's bound, because it drops a hung replica."""
-        return Volume(self._target).bound()
+        return Volume(self.target).bound()
 
 
 REMOUNT_MS = 12_000.0

@@ -51,13 +51,13 @@ class Vault(server.Vault, Deployed):
 
     def client(self, instance: Instance | None = None) -> hvac.Client:
         """An hvac client without a token, through the edge or of one server."""
-        address, port = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
+        address, port = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
         # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
         opened = hvac.Client(
             f"https://{authority(address, port)}",
             token="",
             cert=(),
-            verify=str(self._target.ca_file),
+            verify=str(self.target.ca_file),
             timeout=PATIENCE_S,
         )
         opened.session.trust_env = False
@@ -67,7 +67,7 @@ class Vault(server.Vault, Deployed):
 
     def version(self) -> str:
         """With the product's name, unless another chart has installed it."""
-        values = self._target.settings
+        values = self.target.settings
         if not self.instances() or not values.get("vault", {}).get("enabled", True):
             return super().version()
         return f"{'HashiCorp Vault' if is_hashicorp(values) else 'OpenBao'} {super().version()}"
@@ -77,19 +77,19 @@ class Vault(server.Vault, Deployed):
 
         It needs the servers' logs. Source of the random range: hashicorp/raft, `randomTimeout`.
         """
-        heartbeat, election = (_raft_timeout(self._target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
+        heartbeat, election = (_raft_timeout(self.target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
         return Bound(
             2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
             "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
             {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
-        ).plus("edge check", edge_ms=edge.follow_ms(self._target))
+        ).plus("edge check", edge_ms=edge.follow_ms(self.target))
 
     def waits(self) -> list[Wait]:
         """Read Raft's timeout from the logs, because the role `chaos` may not read the configuration."""
-        follow_ms = edge.follow_ms(self._target)
+        follow_ms = edge.follow_ms(self.target)
         says = f"The new leader loads its data, and the edge takes up to {follow_ms / 1000:g} s to notice it"
         follows = Wait(PROXY, 0, TAKEOVER_MS + follow_ms, says, proxy="the edge")
-        raft = server.raft_wait(_raft_timeout(self._target, "HeartbeatTimeout"))
+        raft = server.raft_wait(_raft_timeout(self.target, "HeartbeatTimeout"))
         return [raft] if follow_ms == edge.NEVER_MS else [raft, follows]
 
 

@@ -39,9 +39,9 @@ class Videoapp(Deployed):
         """An HTTP client through the edge, or of one instance."""
         if instance:
             return https.plain(instance.address, instance.port)
-        return https.client(self._target, *self._target.endpoint("identity"), host=HOST)
+        return https.client(self.target, *self.target.endpoint("identity"), host=HOST)
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead instance."""
-        leaves = edge.leave_ms(self._target)
+        leaves = edge.leave_ms(self.target)
         return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})

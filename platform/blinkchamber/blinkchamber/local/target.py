@@ -22,10 +22,10 @@ from blinkchamber.local.layout import Layout
 from blinkchamber.local.supervisor import Supervisor
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance, Lifetime, PlatformError
-from chaosblink.platforms.holding import holder_of
 from chaosblink.platforms.interface import DEFAULT_NAME
 from chaosblink.system import text_files
 from chaosblink.system.environment import forget_network
+from chaosblink.system.holder import holder_of
 from chaosblink.system.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 

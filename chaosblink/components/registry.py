@@ -1,0 +1,39 @@
+"""Loads a component's subclass of `Server` from the entry points `chaosblink.components` and `chaosblink.stores`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from chaosblink.instances import PlatformError
+from chaosblink.system.plugins import installed, load
+
+
+def names() -> list[str]:
+    """Return the names of the installed components, with the stores last."""
+    return list(dict.fromkeys([*sorted(installed("components")), *installed("stores")]))
+
+
+def server_class(name: str, replacements: Mapping[str, Any] | None = None) -> Any:
+    """Return a component's class from `replacements`, or else the installed one; PlatformError for an unknown name."""
+    if replacements is not None and (replacement := replacements.get(name)):
+        return replacement
+    if name in installed("components"):
+        return load("components", name)
+    if name in installed("stores"):
+        return store_class(name).server
+    raise PlatformError(f"no component is called {name!r}; there are {', '.join(names())}")
+
+
+def store_class(name: str) -> Any:
+    """Return the class that an entry point of `chaosblink.stores` names; PlatformError if it is incomplete."""
+    store = load("stores", name)
+    if not (hasattr(store, "server") and hasattr(store, "lacks")):
+        lacking = "make it a subclass of Store, and set its `server`"
+    elif getattr(store.server, "name", "") != name or not (name.isascii() and name.isalpha() and name.islower()):
+        lacking = "give its entry point and its server one name, in lower-case letters"
+    else:
+        lacking = store.lacks()
+    if lacking:
+        raise PlatformError(f"the store {name} cannot be used: {lacking}")
+    return store
