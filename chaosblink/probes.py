@@ -19,13 +19,13 @@ from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import Logins
 from chaosblink.components.server import Redundancy
 from chaosblink.faults.kill import BACK_OFF_S
-from chaosblink.history import HOLD
 from chaosblink.injection import driver, journal
 from chaosblink.injection.arguments import add_activities, convert_calls
 from chaosblink.injection.journal import GO, ROUND, awaited, mark
 from chaosblink.instances import ENDPOINT
 from chaosblink.platforms import Target, open_target
 from chaosblink.recording import traits
+from chaosblink.recording.files import HOLD
 from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 

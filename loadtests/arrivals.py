@@ -12,7 +12,8 @@ from gevent.pool import Pool
 from identity_user import IdentityUser
 from locust import User, task
 
-from chaosblink.history import ARRIVALS, Arrival, ArrivalOutcome, Event, write_lines
+from chaosblink.history import Arrival, ArrivalOutcome, Event, write_lines
+from chaosblink.recording.files import ARRIVALS
 from chaosblink.system.child_process import take_precedence
 
 RETRY_AFTER_S = 1.0

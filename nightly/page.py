@@ -8,7 +8,7 @@ from pathlib import Path
 
 from blinkchamber.promised import on_stand_in
 from chaosblink.publish.outputs import write_page
-from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.recording.files import RUN, read_object
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import SYMBOLS, counted
 from chaosblink.system import text_files

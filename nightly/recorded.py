@@ -13,7 +13,8 @@ from chaosblink.judgement.checkers.facts import names
 from chaosblink.publish import signing
 from chaosblink.publish.combining import SUITES
 from chaosblink.publish.earlier import snapshot_of
-from chaosblink.recording.recorded_run import Run, _facts, read_run
+from chaosblink.recording import run_facts
+from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.snapshot import GENERATED_VALUES
 from chaosblink.report import conditions
 from chaosblink.report.overview import summary
@@ -78,7 +79,7 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
 def tested_in(run: Path) -> str:
     """Return the words beside a run's verdict on what it tested; empty if it has none or cannot be read."""
     try:
-        return conditions._tested(_facts(run, {}))
+        return conditions._tested(run_facts.read(run))
     except PlatformError:
         return ""
 

@@ -16,7 +16,7 @@ from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.impact.rulings import FAIL, key, word_of
 from chaosblink.publish.combining import SUITES
 from chaosblink.publish.night import evidence_of
-from chaosblink.recording.recorded_run import RUN
+from chaosblink.recording.files import RUN
 from chaosblink.report import comparison_view, highest_load
 from chaosblink.report.overview import summary
 from chaosblink.report.verdict_view import WORDS, Row, sentence

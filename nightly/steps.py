@@ -17,7 +17,7 @@ from blinkchamber import creator
 from blinkchamber.local.target import state_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import NOT_POSSIBLE
-from chaosblink.recording.recorded_run import RUN
+from chaosblink.recording.files import RUN
 from chaosblink.system.interrupts import postponed, undisturbed
 from chaosblink.system.locations import ROOT, RUNS
 from chaosblink.waiting import Timeout, until

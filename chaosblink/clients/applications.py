@@ -24,8 +24,9 @@ from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
 from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed
-from chaosblink.history import APPLICATIONS, UNANSWERED, UNUSED, Operation, Outcome, kind_of, store_of
+from chaosblink.history import UNANSWERED, UNUSED, Operation, Outcome, kind_of, store_of
 from chaosblink.instances import LIBRARIES, Service
+from chaosblink.recording.files import APPLICATIONS
 from chaosblink.system.child_process import watch
 
 EVERY_S = 0.25

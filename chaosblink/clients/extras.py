@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import METRICS, Event, write_lines
+from chaosblink.history import Event, write_lines
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
+from chaosblink.recording.files import METRICS
 
 
 class Extras:

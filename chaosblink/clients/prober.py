@@ -13,7 +13,8 @@ from pathlib import Path as File
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.history import PATIENT, PATIENT_KINDS, Event, Operation, Outcome, kind_of, to_line
+from chaosblink.history import PATIENT_KINDS, Event, Operation, Outcome, kind_of, to_line
+from chaosblink.recording.files import PATIENT
 
 
 class Recorder:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
-    from chaosblink.judgement.size import Size
+    from chaosblink.recording.readiness import Size
 
 CATCHES_UP_S = 10.0
 """A follower is in service if it lags behind its leader by no more than this."""

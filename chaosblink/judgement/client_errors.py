@@ -6,11 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from chaosblink.history import OWN_LOAD, OWN_PATH, Operation
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.finding import Finding, unknown
 from chaosblink.judgement.checkers.outage import commonest_errors, outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.recording.releases import APPLICATION_DOWN, applies
+from chaosblink.recording.clients import Client
 
 CREDENTIALS = "its token or cookie may have expired; add a `login` to the path, or keep a valid one in a `file:`"
 RATE = "they exceed its rate limit or quota; raise that for the test account, or lower `rates.requests`"
@@ -45,7 +44,7 @@ def _refused(client: Client, t0: int) -> list[Operation]:
 
 def _went_down(recorded: Round, client: Client) -> bool:
     """Return whether a path worked until a store was hit, and never again. A token hardly expires just then."""
-    if not applies(APPLICATION_DOWN, recorded.settings) or not recorded.stores("under-fault"):
+    if not recorded.rules.refusing_is_down or not recorded.stores("under-fault"):
         return False
     t0, operations = recorded.hit_at, client.operations
     refused_before = any(op.reason in REMEDIES and op.end <= t0 for op in operations)

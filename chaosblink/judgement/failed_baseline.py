@@ -1,4 +1,7 @@
-"""Keeps a fault from being blamed for failures that the platform already had before it."""
+"""Keeps a fault from being blamed for failures that the platform already had before it.
+
+The baseline is the service that each client got before the fault. It has failed if a client was down or had errors.
+"""
 
 from __future__ import annotations
 
@@ -7,56 +10,62 @@ from dataclasses import replace
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers import service
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.slowness import slow_stretches
-from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
+from chaosblink.recording.clients import Client
 
-UNWELL = "the platform was unwell before the fault"
+FAILED_BASELINE = "the platform was unwell before the fault"
 _ABOUT_SERVICE = (Kind.OUTAGE, Kind.RECOVERY, Kind.FAILURES, Kind.SERVICE, Kind.LATENCY)
 _NO_WORSE = 2
 """Failures merely go on if their share after the fault is at most this multiple of their share before it."""
 
 
 def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[Round], Finding]) -> Finding:
-    """Return unknown in place of a failure that the earlier trouble explains. Any other failure only mentions it."""
+    """Return unknown in place of a failure that a failed baseline explains. Any other failure only mentions it."""
     if found.verdict != "fail" or kind not in _ABOUT_SERVICE or recorded.t0 is None:
         return found
     begun = service.fault_begun(recorded)
     try:
-        unwell = [(each, why) for each in recorded.clients.values() if (why := _trouble(each, begun))]
+        troubles = {path: fact for path, client in recorded.clients.items() if (fact := _trouble(client, begun))}
     except (AttributeError, KeyError, TypeError, ValueError):  # other checkers report a file in an unexpected format
         return found
-    if not unwell:
+    if not troubles:
         return found
-    stored_by_earlier_release = not applies(STRICTER_EVIDENCE, recorded.settings)
+
     may_be_late = kind is not Kind.LATENCY and slow_stretches(recorded)  # the rules for late times have judged it
-    excused = frozenset(op.id for client, _ in unwell for op in _not_from_fault(client, begun))
-    if stored_by_earlier_release or may_be_late or check(replace(recorded, excused=excused)).verdict != "pass":
-        return found.plus(UNWELL)
-    where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
-    step = f"look for the cause in {where}, then run again"
-    exact, plain = (
-        f"{UNWELL}, so this round cannot judge it: {names([fact._worded(plain) for _, fact in unwell])}; {step}"
-        for plain in (False, True)
-    )
-    return Finding.of("unknown", None, Fact(What.NOTE, detail=exact, plain_detail=plain))
+    if may_be_late or not recorded.rules.failed_baseline_excuses:
+        return found.plus(FAILED_BASELINE)
+    excused = frozenset(op.id for path in troubles for op in _not_from_fault(recorded.clients[path], begun))
+    if check(replace(recorded, excused=excused)).verdict != "pass":
+        return found.plus(FAILED_BASELINE)
+
+    def explanation(plain: bool) -> str:
+        clients = names([fact.worded(plain) for fact in troubles.values()])
+        where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
+        step = f"look for the cause in {where}, then run again"
+        return f"{FAILED_BASELINE}, so this round cannot judge it: {clients}; {step}"
+
+    fact = Fact(What.NOTE, detail=explanation(plain=False), plain_detail=explanation(plain=True))
+    return Finding.of("unknown", None, fact)
 
 
 def _trouble(client: Client, begun: int) -> Fact | None:
-    return service._down_before(client, begun) or service._unwell(service.until(client, begun))
+    """Return what was wrong with a client's service before the fault began at `begun` (ns)."""
+    return service.down_before(client, begun) or service.failing(service.until(client, begun))
 
 
 def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:
     """Yield the bad operations before the fault, and later ones if the same errors went on at about the same rate."""
     before = service.until(client, begun)
     yield from (op for op in before.operations if op.outcome != "ok")
-    if service.unwell(before):
-        window, after = last_window(before.operations), [op for op in client.operations if op.end > begun]
+    if service.failing(before):
+        window = last_window(before.operations)
         reasons = [op.reason for op in window if op.outcome != "ok"]
-        alike = [op for op in after if op.outcome != "ok" and op.reason in reasons]
-        if len(alike) < len(after) * min(1, _NO_WORSE * len(reasons) / len(window)):
-            yield from alike
+        after = [op for op in client.operations if op.end > begun]
+        same_errors = [op for op in after if op.outcome != "ok" and op.reason in reasons]
+        expected_share = min(1, _NO_WORSE * len(reasons) / len(window))
+        if len(same_errors) < len(after) * expected_share:
+            yield from same_errors

@@ -16,7 +16,7 @@ from chaosblink.judgement.checkers.readiness import vanished
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.promises import Promise
-from chaosblink.recording.recorded_run import read_object
+from chaosblink.recording.files import read_object
 
 HARM = "harm"
 """The key of a verdict's `measured` that holds its worst `Harm`."""
@@ -66,8 +66,8 @@ def worst(harms: Sequence[Harm | None]) -> dict[str, Any]:
 
 
 def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
-    damaged = [copy for copy in durability._copies(recorded, recorded.stores(stores)) if copy.lost]
-    if any(durability._is_total(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
+    damaged = [copy for copy in durability.copies_of(recorded, recorded.stores(stores)) if copy.lost]
+    if any(durability.is_total_loss(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
         return Harm(total_loss=True)
     around = durability.bounded_loss(recorded, inf, stores, copies, "around")
     if not damaged or around.verdict != "pass":
@@ -92,6 +92,6 @@ def _latency(recorded: Round) -> float | None:
     for client in (each for each in clients if service.abnormal(each, begun, calm)):
         since = last_window(client.operations)[0].start
         for operations in client.by_request().values():
-            if took := sorted(op.end - op.start for op in service._latest(operations, since, calm)):
-                percentiles.append(milliseconds(service._quantile(took, 0.9)))
+            if took := sorted(op.end - op.start for op in service.latest_operations(operations, since, calm)):
+                percentiles.append(milliseconds(service.quantile(took, 0.9)))
     return max(percentiles, default=None)

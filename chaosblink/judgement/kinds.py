@@ -34,7 +34,7 @@ KIND: Schema = {
     "description": f"`{EVERY}`, or a kind of experiment, as in {{tags: [leader-returns], components: [vault]}}",
 }
 
-Kind = Mapping[str, list[str]]
+Selection = Mapping[str, list[str]]
 """Selects experiments that have one of `tags` or `methods` and hit one of `components`, unless `except` matches."""
 
 
@@ -63,7 +63,7 @@ def labels_in(folder: Path) -> dict[str, Labels]:
     return {name: _labels(_text(file), file) for name, file in files_in(folder).items()}
 
 
-def matching(kind: Kind, experiments: Mapping[str, Labels]) -> list[str]:
+def matching(kind: Selection, experiments: Mapping[str, Labels]) -> list[str]:
     """Return the names of the experiments of a kind. If it has no `tags` or `methods`, only its other keys filter."""
     is_open = not {"tags", "methods"} & kind.keys()
     return [
@@ -75,7 +75,7 @@ def matching(kind: Kind, experiments: Mapping[str, Labels]) -> list[str]:
     ]
 
 
-def mistakes(kind: Kind, experiments: Mapping[str, Labels]) -> Iterator[str]:
+def mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
     """Yield a line for each word of a kind that fits no experiment, because a misspelt word would drop a promise."""
     tags = {tag for each in experiments.values() for tag in each.tags}
     for key, what, known in (

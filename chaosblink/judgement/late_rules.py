@@ -26,7 +26,7 @@ class Timing:
     """Service never returned, although the machine was as quick as before the fault. A retry storm looks like that."""
 
 
-class Rule(Enum):
+class LateRule(Enum):
     """Why a slow machine does or does not change a verdict."""
 
     WITHIN_BOUND = auto()
@@ -40,17 +40,17 @@ class Rule(Enum):
     BEYOND_ALLOWANCE = auto()
 
 
-def decide(time: Timing) -> tuple[Rule, Judgement]:
+def decide(time: Timing) -> tuple[LateRule, Judgement]:
     """Return the rule that applies, and the verdict that follows from it."""
-    rules: list[tuple[Rule, bool, Judgement]] = [
-        (Rule.WITHIN_BOUND, time.verdict == "pass", "pass"),
-        (Rule.MACHINE_PLAYED_NO_PART, time.with_allowance is None, time.verdict),
-        (Rule.WITHIN_ALLOWANCE, time.with_allowance in ("pass", "not timed"), "not timed"),
-        (Rule.EVIDENCE_MISSING, time.verdict == "unknown", "unknown"),
-        (Rule.STAYED_DOWN, time.stayed_down, "fail"),
-        (Rule.ALLOWANCE_UNPROVEN, time.with_allowance == "unknown", "unknown"),
-        (Rule.MACHINE_TOO_SMALL, time.no_idle_cpu and time.only_late, "not timed"),
-        (Rule.CORES_WERE_FULL, time.full_before and time.only_late, "not timed"),
-        (Rule.BEYOND_ALLOWANCE, True, "fail"),
+    rules: list[tuple[LateRule, bool, Judgement]] = [
+        (LateRule.WITHIN_BOUND, time.verdict == "pass", "pass"),
+        (LateRule.MACHINE_PLAYED_NO_PART, time.with_allowance is None, time.verdict),
+        (LateRule.WITHIN_ALLOWANCE, time.with_allowance in ("pass", "not timed"), "not timed"),
+        (LateRule.EVIDENCE_MISSING, time.verdict == "unknown", "unknown"),
+        (LateRule.STAYED_DOWN, time.stayed_down, "fail"),
+        (LateRule.ALLOWANCE_UNPROVEN, time.with_allowance == "unknown", "unknown"),
+        (LateRule.MACHINE_TOO_SMALL, time.no_idle_cpu and time.only_late, "not timed"),
+        (LateRule.CORES_WERE_FULL, time.full_before and time.only_late, "not timed"),
+        (LateRule.BEYOND_ALLOWANCE, True, "fail"),
     ]
     return next((rule, verdict) for rule, applies, verdict in rules if applies)

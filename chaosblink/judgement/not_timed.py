@@ -8,26 +8,25 @@ from math import inf
 from chaosblink.judgement import allowance, late_rules
 from chaosblink.judgement.allowance import Check, only_late
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import covered, last_window
-from chaosblink.judgement.late_rules import Rule, Timing
+from chaosblink.judgement.late_rules import LateRule, Timing
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.slowness import FULL, TOO_SMALL, Slowness, full_before, idle_before, starved
-from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
+from chaosblink.recording.clients import SPARSE_MS
 
 _AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
 """A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
 _WHY = {
-    Rule.WITHIN_ALLOWANCE: "{machine}",
-    Rule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
-    Rule.ALLOWANCE_UNPROVEN: "{machine}, and {again}",
-    Rule.MACHINE_TOO_SMALL: TOO_SMALL,
-    Rule.CORES_WERE_FULL: "{machine}",
-    Rule.BEYOND_ALLOWANCE: "{machine}",
+    LateRule.WITHIN_ALLOWANCE: "{machine}",
+    LateRule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
+    LateRule.ALLOWANCE_UNPROVEN: "{machine}, and {again}",
+    LateRule.MACHINE_TOO_SMALL: TOO_SMALL,
+    LateRule.CORES_WERE_FULL: "{machine}",
+    LateRule.BEYOND_ALLOWANCE: "{machine}",
 }
 """The other rules leave a finding as it is."""
 
@@ -43,12 +42,12 @@ def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check
     rule, verdict = late_rules.decide(timing)
     if rule not in _WHY:
         return found
-    what = What.NO_EXCUSE if rule is Rule.BEYOND_ALLOWANCE else What.NOTE
+    what = What.NO_EXCUSE if rule is LateRule.BEYOND_ALLOWANCE else What.NOTE
     exact, plain = (_WHY[rule].format(machine=_evidence(recorded, plain), again=again.why) for plain in (False, True))
     found = found.plus(Fact(what, detail=exact, plain_detail=plain))
     if verdict == found.verdict:
         return found
-    return replace(found, verdict=verdict, only_late=True, too_small=rule is Rule.MACHINE_TOO_SMALL)
+    return replace(found, verdict=verdict, only_late=True, too_small=rule is LateRule.MACHINE_TOO_SMALL)
 
 
 def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:
@@ -74,7 +73,7 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
 
 def _never_returned(recorded: Round, kind: Kind, found: Finding) -> bool:
     """Return whether a finding is about service that still mostly failed when the round gave up waiting."""
-    if not applies(STRICTER_EVIDENCE, recorded.settings) or recorded.settings.get("normal_again", True):
+    if not recorded.rules.staying_down_fails or recorded.settings.get("normal_again", True):
         return False
     if found.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE):
         return False

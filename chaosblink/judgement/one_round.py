@@ -10,12 +10,12 @@ from typing import SupportsFloat
 
 from chaosblink.judgement import (
     client_errors,
-    early_rounds,
     failed_baseline,
     harm,
     not_timed,
     out_of_sight,
     own_trouble,
+    speed_before_fault,
 )
 from chaosblink.judgement.allowance import only_late
 from chaosblink.judgement.checkers import checker
@@ -26,8 +26,6 @@ from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.sent_load import shortfall
 from chaosblink.judgement.promises import Promise
-from chaosblink.recording.recorded_run import outline
-from chaosblink.recording.releases import SLOW_STRETCHES, applies
 
 Allowed = Mapping[str, float]
 """The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
@@ -50,7 +48,7 @@ def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) 
     findings, too_light = {}, missing_load(recorded)
     for promise in promises:
         bounded = replace(promise, bound=_bound(recorded, promise))
-        check = partial(_finding, promise=bounded, allowed=allowed)
+        check = partial(judge_promise, promise=bounded, allowed=allowed)
         if trouble := recorded.settings.get("own_trouble"):
             failure = own_trouble.proven(recorded, trouble, checker(promise.checker), check)
             findings[promise.id] = failure or unknown(trouble["why"])
@@ -63,7 +61,7 @@ def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) 
             blind_spots[promise.id] = too_light
     amiss = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
     harms = {each.id: harm.measure(recorded, each, findings[each.id]) for each in amiss}
-    return Checked(outline(recorded), findings, blind_spots, harms)
+    return Checked(recorded.outline(), findings, blind_spots, harms)
 
 
 def missing_load(recorded: Round) -> str:
@@ -79,7 +77,9 @@ def _rests_on_load(promise: Promise, found: Finding) -> bool:
     return checker(promise.checker).TIMING if found.verdict == "pass" else objects
 
 
-def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+    """Apply a promise's checker to a round, and then the rules that may excuse a failure."""
+
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
         try:
             found = checker(promise.checker).check(other, bound, **promise.arguments)
@@ -106,9 +106,9 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
         finding = replace(finding, only_late=only_late(recorded, promise, check))
         if wait := _fixed_wait(recorded, promise, finding, allowed):
             return finding.plus(wait)
-        if not applies(SLOW_STRETCHES, recorded.settings):
-            return early_rounds.reconsidered(recorded, promise, finding, check)
-    if not applies(SLOW_STRETCHES, recorded.settings):
+        if not recorded.rules.slow_stretches:
+            return speed_before_fault.reconsidered(recorded, promise, finding, check)
+    if not recorded.rules.slow_stretches:
         return finding
     finding = not_timed.reconsidered(recorded, promise, finding, check)
     return failed_baseline.reconsidered(recorded, judge.kind, finding, check)

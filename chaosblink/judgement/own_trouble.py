@@ -6,7 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from chaosblink.judgement.checkers.finding import Checker, Finding, Kind
-from chaosblink.judgement.checkers.rounds import HISTORY, Round
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import HISTORY
 from chaosblink.recording.round_facts import Trouble
 
 _UNFLUSHED_NS = 1_500_000_000

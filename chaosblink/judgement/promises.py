@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import json
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from dataclasses import asdict, dataclass, field, replace
@@ -13,7 +12,8 @@ from typing import Any
 
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
-from chaosblink.recording import releases
+from chaosblink.recording import stored_promises
+from chaosblink.recording.files import PROMISES
 from chaosblink.system import plugins, text_files, yaml_files
 from chaosblink.system.locations import EXPERIMENTS
 from chaosblink.system.schemas import Schema, did_you_mean, problems
@@ -30,10 +30,6 @@ REPLACES = {
     "experiments": ("applies_to",),
 }
 """If an entry states one of these keys, it does not inherit the listed keys through `like`."""
-OWN = "promises.json"
-"""In a run's folder: the promises that it was first judged by."""
-ASKED = "promises-asked.json"
-"""In a run's folder: other promises by which a user had it judged again."""
 TEXT: Schema = {"type": "string", "minLength": 1, "description": "a text"}
 OPTIONAL: Schema = TEXT | {"type": ["string", "null"]}
 NAMES: Schema = {"type": "array", "items": TEXT, "minItems": 1, "description": "a list of at least one experiment"}
@@ -143,7 +139,7 @@ def load(path: Path | None = None) -> list[Promise]:
     PromiseError if one names an unknown experiment or applies to none.
     """
     files = [path] if path else [each.PROMISES for each in plugins.every("promises").values()]
-    return [promise for file in files for promise in _promises(file, kinds.labels_in(EXPERIMENTS))]
+    return [promise for file in files for promise in _promises(entries(file), file, kinds.labels_in(EXPERIMENTS))]
 
 
 def read(path: Path) -> list[Promise]:
@@ -151,12 +147,11 @@ def read(path: Path) -> list[Promise]:
 
     A run's copy only names experiments, so it is read without their files.
     """
-    return _promises(path, None)
+    return _promises(entries(path), path, None)
 
 
-def _promises(path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
+def _promises(found: list[dict[str, Any]], path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
     """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
-    found = entries(path)
     by_kind = any("applies_to" in entry for entry in found)
     labels = kinds.labels_in(EXPERIMENTS) if known is None and by_kind else known or {}
     general = []
@@ -205,7 +200,7 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
                 raise PromiseError(f"{path}: {name}: like: {unknown}")
             models[name] = _merged(models.get(like, {}), entry)
             entry = _defaults(models[name], content.get("sources")) | models[name]
-            if path.name == OWN:
+            if path.name == PROMISES:
                 _check_installed(entry, path.parent)
         if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
             raise PromiseError(f"{path}: {name}: {wrong}")
@@ -266,67 +261,54 @@ def _problems(entry: Any) -> Iterator[str]:
 
 
 def keep(run: Path) -> None:
-    """Store today's promises in the folder of a run that is judged for the first time; it keeps them.
-
-    If an earlier release has judged it, the bounds of those verdicts stay.
-    """
-    if (run / OWN).exists() or not (today := load()):
+    """Store today's promises in a run that has none. If it already has verdicts, their bounds stay."""
+    if stored_promises.own_file(run) or not (today := load()):
         return
-    try:
-        then = {verdict["promise"]: verdict["bound"] for verdict in text_files.read_json(run / "verdicts.json")}
-    except (text_files.FileError, LookupError, TypeError):
-        then = {}
-    then = {each.id: then[each.id] for each in today if each.id in then and each.bound is not None}
-    own = [
-        replace(each, bound=then[each.id], in_cluster=None, on_hosts=None) if each.id in then else each
-        for each in today
-    ]
-    _write(run / OWN, own)
+    bounds = stored_promises.bounds_in_verdicts(run)
+
+    def as_judged(promise: Promise) -> Promise:
+        if promise.id not in bounds or promise.bound is None:
+            return promise
+        return replace(promise, bound=bounds[promise.id], in_cluster=None, on_hosts=None)
+
+    store(run, [*map(as_judged, today)])
 
 
 def store(run: Path, own: list[Promise]) -> None:
     """Store the promises of a new run in its folder."""
-    _write(run / OWN, own)
+    stored_promises.write_own(run, [*map(asdict, own)])
 
 
 def ask(run: Path, file: Path | None) -> None:
     """Judge a run by another file of promises from now on, or by its own again."""
     if file:
-        _write(run / ASKED, load(file), source=str(file))
+        stored_promises.write_asked(run, [*map(asdict, load(file))], file)
     else:
-        (run / ASKED).unlink(missing_ok=True)
-
-
-def _write(file: Path, promises: list[Promise], **facts: str) -> None:
-    content = facts | {"promises": [asdict(promise) for promise in promises]}
-    text_files.write_text(file, json.dumps(content, indent=1, ensure_ascii=False) + "\n")
+        stored_promises.remove_asked(run)
 
 
 def of_run(run: Path) -> list[Promise]:
     """Return the promises by which a run is judged: those asked for, its own, or today's before it was judged."""
-    if found := next((_stored(run / name) for name in (ASKED, OWN) if (run / name).exists()), None) or load():
+    file = stored_promises.asked_file(run) or stored_promises.own_file(run)
+    if found := (file and _stored(file)) or load():
         return found
-    raise PromiseError(f"{run} has no {OWN}, and no installed platform has promises: name a file with --promises")
+    raise PromiseError(f"{run} has no {PROMISES}, and no installed platform has promises: name a file with --promises")
 
 
 def replaced(run: Path) -> list[Promise]:
     """Return a run's own promises if it is judged by others, and otherwise none."""
-    return _stored(run / OWN) if (run / ASKED).exists() and (run / OWN).exists() else []
-
-
-def asked_from(run: Path) -> str:
-    """Return the name of the file whose promises judge a run; empty if its own do."""
-    return str(text_files.read_json(run / ASKED)["source"]) if (run / ASKED).exists() else ""
+    own = stored_promises.own_file(run)
+    return _stored(own) if own and stored_promises.asked_file(run) else []
 
 
 def _stored(file: Path) -> list[Promise]:
-    return [replace(each, **releases.omitted(entry)) for each, entry in zip(read(file), entries(file), strict=True)]
+    return _promises([*map(stored_promises.upgraded, entries(file))], file, None)
 
 
 def judged_by(run: Path, target: str) -> str:
     """Return, for a run's page, which promises judge it and which of them have changed since."""
-    if source := asked_from(run):
-        return f"{source}, as asked for; the run's own are in {OWN}"
+    if source := stored_promises.asked_from(run):
+        return f"{source}, as asked for; the run's own are in {PROMISES}"
     try:
         today = {promise.id: promise.on(target).bound for promise in load()}
     except text_files.FileError:

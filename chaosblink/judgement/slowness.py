@@ -13,7 +13,6 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import fault_begun
 from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered, joined
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.recording.releases import FULL_CORES, SLOW_STRETCHES, applies
 
 SLOW, SLOW_IN_A_POD = 2.2, 1.5
 """The slowness from which a machine is slow. A pod cannot see other programs, not even Kubernetes itself."""
@@ -94,7 +93,7 @@ def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[floa
 
 def slow_stretches(recorded: Round) -> list[Span]:
     """Return when a round's machine was slow."""
-    if not applies(SLOW_STRETCHES, recorded.settings):
+    if not recorded.rules.slow_stretches:
         return []
     found = Slowness(recorded.events).stretches()
     if found and found[0][0] - recorded.events[0].at < SMOOTHED_NS:  # logins go on before the first sample
@@ -131,4 +130,4 @@ def idle_before(recorded: Round) -> float:
 
 def full_before(recorded: Round) -> bool:
     """Return whether the cores that we share with the platform were full before the fault."""
-    return applies(FULL_CORES, recorded.settings) and idle_before(recorded) < SPARE_SHARE
+    return recorded.rules.full_cores_excuse and idle_before(recorded) < SPARE_SHARE

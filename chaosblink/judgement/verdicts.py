@@ -10,7 +10,6 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from chaosblink.history import ARRIVALS
 from chaosblink.judgement import attempts, not_timed, unbegun
 from chaosblink.judgement import harm as judgement_harm
 from chaosblink.judgement import promises as promise_file
@@ -18,14 +17,14 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.sent_load import LOCUST_RATE
 from chaosblink.judgement.one_round import Allowed, Checked, check_round
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording import inventory, own_tests
+from chaosblink.recording.files import ADDED, ARRIVALS, JOURNAL, PLAN, PROMISES, RUN
 from chaosblink.recording.inventory import VERDICTS
-from chaosblink.recording.recorded_run import PLAN, RUN, Run, RunExperiment, read_run
-from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
+from chaosblink.recording.recorded_run import Run, RunExperiment, read_run
 from chaosblink.system import text_files
 
 Word = Judgement
@@ -172,8 +171,8 @@ def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:
 
 def write_verdicts(run: Path, recorded: Run | None = None) -> list[Verdict]:
     """Judge a run and return the verdicts. Write them to `verdicts.json`, and keep a copy of the promises beside it."""
-    if not (run / promise_file.OWN).exists():
-        inventory.check(run, promise_file.OWN)
+    if not (run / PROMISES).exists():
+        inventory.check(run, PROMISES)
         promise_file.keep(run)
     verdicts, earlier = judge(run, recorded=recorded), _earlier_failures(run)
     inventory.extend(run)
@@ -292,7 +291,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
 
 def _hits_its_set(recorded: Round, promise: Promise) -> bool:
     """Return false if the fault was confined to another set than the one that the promise is about."""
-    confined = "@" in recorded.settings.get("selector", "") and applies(STRICTER_EVIDENCE, recorded.settings)
+    confined = "@" in recorded.settings.get("selector", "") and recorded.rules.confined_to_its_set
     return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
 
 

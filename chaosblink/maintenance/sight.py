@@ -21,7 +21,7 @@ from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.file.place_keys import UNLISTED
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.recording.round_facts import _Unseen
+from chaosblink.recording.round_facts import Unseen
 from chaosblink.waiting import Timeout, until
 
 _OTHER_CA = re.compile("certificate verify failed(?!.*(expired|mismatch|not yet valid))")
@@ -29,9 +29,9 @@ _NEW_SECRET_WITHIN_S = 5.0
 """Seconds for which a refusal must last, because an agent may be about to replace the secret's file."""
 
 
-def look(target: Target) -> dict[str, _Unseen]:
+def look(target: Target) -> dict[str, Unseen]:
     """Return why each such store cannot be seen as the platform file describes it, by its component."""
-    found: dict[str, _Unseen] = {}
+    found: dict[str, Unseen] = {}
 
     def admitted() -> bool:
         nonlocal found
@@ -47,7 +47,7 @@ def look(target: Target) -> dict[str, _Unseen]:
     return found
 
 
-def _of_store(target: FileTarget, store: Store) -> _Unseen | None:
+def _of_store(target: FileTarget, store: Store) -> Unseen | None:
     said = ""
     try:
         if not store.service.has(ENDPOINT) and (moved := store.unlisted_leader()):
@@ -68,7 +68,7 @@ def _of_store(target: FileTarget, store: Store) -> _Unseen | None:
     return _locked_out(target, store, said) or next(filter(None, replaced), None)
 
 
-def _locked_out(target: Target, store: Store, said: str) -> _Unseen | None:
+def _locked_out(target: Target, store: Store, said: str) -> Unseen | None:
     """Explain errors that are due to our stale account. If the CA's file is current, applications fail too."""
     wrong = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
     if any(re.search(pattern, said, re.IGNORECASE) for pattern in wrong):
@@ -86,7 +86,7 @@ def _locked_out(target: Target, store: Store, said: str) -> _Unseen | None:
     return None
 
 
-def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> _Unseen | None:
+def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> Unseen | None:
     """Name the new members, if the cluster has one for each server that is out of service, and has dropped those."""
     if in_cluster(target) or not (away := [one for one, answer in answers.items() if answer.trouble]):
         return None
@@ -112,14 +112,14 @@ def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
                 yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 
 
-def to_read(listed: list[Instance], unseen: Mapping[str, _Unseen]) -> list[Instance]:
+def to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instance]:
     """Return the servers that must have the writes: for a store that has moved, only its new leader."""
     moved = {name: Instance(**each["moved_to"]) for name, each in unseen.items() if "moved_to" in each}
     retired = {name for each in unseen.values() for name in each.get("retired", ())}
     return [*(each for each in listed if each.component not in moved and each.name not in retired), *moved.values()]
 
 
-def doubted(read: FinalRead, unseen: Mapping[str, _Unseen], earlier: list[Operation]) -> FinalRead:
+def doubted(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
     """Return a read as incomplete if it cannot show a loss. `earlier` are the writes from before the maintenance."""
     if not read.complete or not (found := unseen.get(read.store.partition("-")[0])):
         return read

@@ -15,14 +15,15 @@ from typing import Any
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers.rounds import TIMELINE
 from chaosblink.judgement.deciding.known import Known
 from chaosblink.judgement.impact import rulings
 from chaosblink.judgement.impact.rulings import ORDER, word_of
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
-from chaosblink.recording import circumstances, inventory, own_tests
+from chaosblink.recording import circumstances, inventory, own_tests, stored_promises
+from chaosblink.recording.files import ASKED_PROMISES, PLAN, PROMISES, RUN, TIMELINE
 from chaosblink.recording.inventory import VERDICTS
-from chaosblink.recording.recorded_run import PLAN, RUN, SHARDS, Run, check_folder, read_run
+from chaosblink.recording.recorded_run import Run, check_folder, read_run
+from chaosblink.recording.run_facts import SHARDS
 from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, started
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
 from chaosblink.system import text_files
@@ -80,13 +81,13 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
         _dump(folder / CONFORMANCE, conformance)
     if left := [each for shard in shards for each in left_behind(shard.run)]:
         _dump(folder / LEFT_BEHIND, left)
-    if (shards[0].run.folder / promises.OWN).exists():
+    if (shards[0].run.folder / PROMISES).exists():
         promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
-    if source := promises.asked_from(shards[0].run.folder):
-        asked = _all_promises(shards, promises.ASKED)
-        _dump(folder / promises.ASKED, {"source": source, "promises": [*map(asdict, asked)]})
+    if source := stored_promises.asked_from(shards[0].run.folder):
+        asked = _all_promises(shards, ASKED_PROMISES)
+        _dump(folder / ASKED_PROMISES, {"source": source, "promises": [*map(asdict, asked)]})
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
     _dump(folder / RUN, _facts(shards))
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
@@ -163,18 +164,18 @@ def _check_alike(one: Run, other: Run) -> None:
             told = f"{both[0][:60]!r} and {both[1][:60]!r}"
             raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")
     if not _agree(_promises(one), _promises(other)):
-        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({promises.OWN}): {step}")
-    if not _agree(_promises(one, promises.ASKED), _promises(other, promises.ASKED)):
+        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({PROMISES}): {step}")
+    if not _agree(_promises(one, ASKED_PROMISES), _promises(other, ASKED_PROMISES)):
         step = "run `chaosblink report` on both with the same --promises, or without"
         raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {step}")
 
 
 def _tested(run: Run) -> dict[str, str]:
-    found = pairs({key: run.facts[key] for key in ALIKE if key in run.facts})
+    found = pairs({key: run.facts.get(key) for key in ALIKE if key in run.facts})
     return {name: value for name, value in found if name not in GENERATED}
 
 
-def _promises(run: Run, file: str = promises.OWN) -> list[promises.Promise]:
+def _promises(run: Run, file: str = PROMISES) -> list[promises.Promise]:
     return promises.read(run.folder / file) if (run.folder / file).exists() else []
 
 
@@ -194,7 +195,7 @@ def _named(own: list[promises.Promise]) -> set[str]:
     return {name for each in own for name in each.experiments}
 
 
-def _all_promises(shards: Sequence[Shard], file: str = promises.OWN) -> list[promises.Promise]:
+def _all_promises(shards: Sequence[Shard], file: str = PROMISES) -> list[promises.Promise]:
     """Return each promise once, with its experiments in all shards."""
     found: dict[str, promises.Promise] = {}
     for promise in (each for shard in shards for each in _promises(shard.run, file)):

@@ -14,7 +14,7 @@ import click
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker, readiness
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.deciding.outcome import decide
@@ -23,7 +23,9 @@ from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import judge
 from chaosblink.recording import circumstances, snapshot
 from chaosblink.recording.circumstances import NOT_WORSE, Failure
-from chaosblink.recording.recorded_run import ASKED_FOR, RUN, SHARDS, Run, check_folder, read_object, read_run
+from chaosblink.recording.files import RUN, read_object
+from chaosblink.recording.recorded_run import Run, check_folder, read_run
+from chaosblink.recording.run_facts import ASKED_FOR, SHARDS
 from chaosblink.recording.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 from chaosblink.report import comparison_view, stated_load
 from chaosblink.report.conditions import _commit, _recorded_rates, load, logins_through, pairs, text
@@ -81,7 +83,7 @@ def _take(
 def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
     """Return `fail` for each rule that failed both before and after a fault, and else `pass` if it ever held."""
     held, failed = set(), set()
-    for read in filter(None, (readiness.of(one.recorded) for each in experiments for one in each.rounds)):
+    for read in filter(None, (one.recorded.readiness for each in experiments for one in each.rounds)):
         before, after = ({each.rule: each.status for each in one.rules} for one in (read.before, read.after))
         held |= {rule for rule in before if PASS in (before[rule], after.get(rule))}
         failed |= {rule for rule in before if before[rule] == after.get(rule) == FAIL}

@@ -13,7 +13,9 @@ from typing import Any
 
 from chaosblink.publish import combining
 from chaosblink.recording import inventory
-from chaosblink.recording.recorded_run import PLAN, RUN, SHARDS, Run
+from chaosblink.recording.files import PLAN, RUN
+from chaosblink.recording.recorded_run import Run
+from chaosblink.recording.run_facts import SHARDS
 from chaosblink.signoff.signature import check_unsigned
 from chaosblink.system import text_files
 

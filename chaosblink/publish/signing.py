@@ -18,8 +18,10 @@ from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, 
 from chaosblink.judgement.impact.rulings import key as _key
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.outputs import mirror, render
-from chaosblink.recording.recorded_run import CHART, IMAGES, Run, check_folder, read_object, read_run
+from chaosblink.recording.files import read_object
+from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.releases import rate_in
+from chaosblink.recording.run_facts import CHART, IMAGES
 from chaosblink.report.conditions import _tested, pairs
 from chaosblink.report.verdict_view import Row, _does_not_apply, _follows_promises, _is_conformance, read_rows
 from chaosblink.signoff import signature

@@ -14,7 +14,7 @@ import msgspec
 
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.recording import releases
-from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.recording.files import RUN, read_object
 from chaosblink.system import text_files
 
 FILE = "inventory.json"

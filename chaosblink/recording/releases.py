@@ -1,49 +1,12 @@
-"""Knows what earlier releases stored: whose rules apply to a round, and the facts that they kept only in sentences.
-
-A stored run thus keeps its verdicts and its signature. The patterns match released wording, and must never change.
-"""
+"""Recovers the facts that earlier releases kept only in sentences. The patterns must never change."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
-
-from chaosblink.recording.traits import Traits
-
-if TYPE_CHECKING:
-    from chaosblink.recording.round_facts import RoundFacts
-
-RULES = (0, 8)
-"""The release whose rules a new round states as `rules`. Raise it when a new rule would change a stored verdict."""
-SLOW_STRETCHES = (0, 2)
-"""Late times are judged by when the machine was slow, and no longer by its speed before the fault."""
-STRICTER_EVIDENCE = (0, 5)
-"""A total loss, service that stays down, trouble before the fault, and a fault in another set affect the verdict."""
-APPLICATION_DOWN = (0, 7)
-"""An application that refuses every request from the fault on is down, and our credentials are not blamed."""
-FULL_CORES = (0, 8)
-"""A late time is not timed if the cores were full before the fault."""
-OWN_ACTIONS = (0, 8)
-"""An experiment has not run to its end if one of the user's own actions has failed."""
+from typing import Any
 
 LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
-_FIRST_STORED_BY = {"locust_rate": (0, 5), "machine_watched": (0, 2)}
-"""The keys of round.json that give away a release from before `rules`, the latest first."""
-
-
-def applies(since: tuple[int, int], settings: Mapping[str, Any]) -> bool:
-    """Return whether a rule that exists `since` a release applies to the round with this round.json."""
-    match settings.get("rules"):
-        case [int(major), int(minor)]:
-            return (major, minor) >= since
-    return next((release for key, release in _FIRST_STORED_BY.items() if key in settings), (0, 1)) >= since
-
-
-def implied(settings: RoundFacts) -> RoundFacts:
-    """Return what `described` stood for in a platform file's rounds. The first of them had no toolkit."""
-    older: RoundFacts = {"one_set": True, "under_load": False, "toolkit": "under_load" in settings}
-    return older if settings.get("described") else {}
 
 
 def files_behind(verdicts: Sequence[Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, int]:
@@ -60,32 +23,6 @@ def files_behind(verdicts: Sequence[Mapping[str, Any]], facts: Mapping[str, Any]
         "circumstances.json": int(has_rounds and release >= (0, 3)),
     }
     return {name: int(name.endswith(".json")) for name in evidence} | {name: n for name, n in counts.items() if n}
-
-
-def omitted(promise: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the keys that a stored promise lacks. Hosts had the cluster's bound, and a reason began with its key."""
-    key = re.match(r"[\w.-]*(?:back|redundant)_within", promise["reason"])
-    meant = {"on_hosts": promise.get("in_cluster"), "bound_key": key and key[0]}
-    return {name: value for name, value in meant.items() if name not in promise}
-
-
-def traits_by_name(fault: str) -> Traits:
-    """Return the traits of a fault whose round has recorded none, as the name of one implied them."""
-    removes: Any = "other" if re.search("kill|stop|pause|isolate|power-off", fault) else ""
-    if re.search("delete|drain", fault):
-        removes = "pod"
-    elif fault in ("kill", "stop", "pause", "isolate", "power-off"):
-        removes = "server"
-    elif removes and fault.startswith("node"):
-        removes = "node"
-    return Traits(
-        removes=removes,
-        sudden=bool(re.search("kill|pause|isolate|power-off", fault)),
-        planned=fault == "switchover",
-        hangs="pause" in fault or "isolate" in fault,
-        freezes=fault == "pause",
-        silent=fault == "power-off",
-    )
 
 
 def facts_in(why: str) -> list[dict[str, Any]]:

@@ -1,22 +1,28 @@
-"""The content of round.json."""
+"""Reads and writes round.json, which says what a round planned, how its clients were set up, and what came of it."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
-from typing import Any, TypedDict
+from pathlib import Path
+from typing import Any, TypedDict, cast
+
+from chaosblink.recording.files import ROUND, read_object
+from chaosblink.recording.plan_facts import PlanEntry
+from chaosblink.system import text_files
 
 
 class PathFacts(TypedDict, total=False):
-    """How a path was probed. It is in `focus` if it measures the fault."""
+    """How a path was probed. A path is one client's route to one store, such as `vault/fresh`."""
 
-    interval_ms: float
-    deadline_ms: float
-    limit_ms: float
-    focus: bool
+    interval_ms: float  # between the starts of two operations
+    deadline_ms: float  # the client gives up after this time
+    limit_ms: float  # a slower operation is bad, even if it succeeds
+    focus: bool  # the path measures the fault, and is no bystander
 
 
-class _Unseen(TypedDict, total=False):
-    """Why a store is out of our sight after a maintenance."""
+class Unseen(TypedDict, total=False):
+    """Why we can no longer see a store after the user's maintenance."""
 
     why: str
     moved_to: dict[str, Any]  # the `Instance` that its service now leads to
@@ -32,61 +38,82 @@ class Trouble(TypedDict):
     damaged: list[str]  # the round's files that may lack lines from then on
 
 
-class RoundFacts(TypedDict, total=False):
-    """What a round did. Any key may be missing if the round ended early, or an earlier release recorded it."""
+class LoadDrop(TypedDict, total=False):
+    """When a round fell back to the lightest load, to find out whether the machine was to blame. No new round does."""
 
-    # The plan: see `runs.plan.PlannedRound`.
-    experiment: str
-    round: int
-    folder: str
-    seed: int
-    set: int
-    delay_ms: int
-    command: str
-    repeats: int | None
-    retimes: bool
-    false_starts: Sequence[str]
+    at: int  # ns
+    outcome: str
 
-    # The platform before the fault.
-    wall: str
-    monotonic_ns: int
-    component: str
-    led: str
-    one_set: bool  # the servers' names then need not tell their set
+
+class RoundFacts(PlanEntry, total=False):
+    """The content of round.json. Any key may be missing, for example if the round ended early."""
+
+    # The platform before the fault
+    wall: str  # when the round began, in ISO 8601
+    monotonic_ns: int  # the same moment on the clock of the recordings
+    component: str  # the one under fault
+    led: str  # the component whose leader the fault may change
+    one_set: bool  # no store has a second set, so the servers' names need not tell their set
     bounds: dict[str, Any]  # by component: the outage that its live settings allow
-    waits: list[dict[str, Any]]
-    detects_in_ms: float
+    waits: list[dict[str, Any]]  # the timeouts that a failover has to sit out
+    detects_in_ms: float  # how long the failure detector needs at least
 
-    # The clients.
+    # The clients
     paths: dict[str, PathFacts]
     patient_paths: list[str]
-    under_load: bool
-    load: str
+    under_load: bool  # users logged in
+    load: str  # in words
     offered: float  # the requests or probes a second that `load` states
     locust_rate: float  # the requests a second that Locust must send; 0 if its users wait for each answer
-    pace: int
-    logins: str
-    machine_watched: bool
-    rules: Sequence[int]  # the release whose rules apply: see `releases`
+    pace: int  # the factor by which a busy machine has lengthened the intervals
+    logins: str  # what became of the sessions from before the fault
+    machine_watched: bool  # the timeline has the machine's speed throughout
+    rules: Sequence[int]  # the release whose rules apply; checkers read `Round.rules`
 
-    # The result.
+    # The result
     selector: str
     victims: list[str]
-    held_until: int | None  # added from hold.json when the round is loaded
-    readiness: dict[str, Any]  # added from readiness.json likewise
-    redundant_ms: float | None
-    normal_again: bool
-    in_doubt_since: int
-    not_back: list[str]
-    unseen: dict[str, _Unseen]  # by component
-    residue: list[str]
-    ended_early: str
+    held_until: int | None  # when the run let the fault end (ns); added from hold.json when the round is loaded
+    redundant_ms: float | None  # from the fault until the component was redundant again
+    normal_again: bool  # every client was served as before the fault
+    in_doubt_since: int  # rare failures did not cease while the run watched, and count from this time on (ns)
+    not_back: list[str]  # the victims that were not in service at the final reads
+    unseen: dict[str, Unseen]  # by component
+    residue: list[str]  # what the fault has left behind
+    ended_early: str  # why
     own_trouble: Trouble
-    not_begun: bool
-    ends: dict[str, Sequence[int]]  # for each complete recording: its number of lines, and a checksum of the last
+    not_begun: bool  # the round ended before its fault, and no later round ran
+    ends: dict[str, Sequence[int]]  # for each recording: its number of lines, and a checksum of the last
 
-    # Only earlier releases wrote these.
-    control: dict[str, Any]  # `at` (ns) when the round dropped its load, and the `outcome`
-    described: bool
-    disturbed_threshold: float
-    toolkit: bool
+    # No new round has these
+    control: LoadDrop
+    described: bool  # the target was a platform file
+    disturbed_threshold: float  # by how many ms our clients may be late
+    toolkit: bool  # false if the fault was injected without the Chaos Toolkit
+
+
+def exists(folder: Path) -> bool:
+    """Return whether a round was recorded in this folder."""
+    return (folder / ROUND).exists()
+
+
+def read(folder: Path) -> RoundFacts:
+    """Return a round's facts in today's shape, without loading its recordings; empty if they are missing or damaged."""
+    return upgraded(read_object(folder / ROUND, {}))
+
+
+def write(folder: Path, facts: RoundFacts) -> None:
+    """Write round.json; FileError if that fails."""
+    text_files.write_text(folder / ROUND, json.dumps(facts, indent=1))
+
+
+def update(folder: Path, changes: RoundFacts) -> None:
+    """Add or replace some keys of round.json, and leave the others as they are stored; FileError if that fails."""
+    write(folder, text_files.read_json(folder / ROUND) | changes)
+
+
+def upgraded(stored: dict[str, Any]) -> RoundFacts:
+    """Return the content of a round.json in today's shape."""
+    if stored.get("described"):  # this one key stood for three, and the first such rounds had no toolkit
+        stored = {"one_set": True, "under_load": False, "toolkit": "under_load" in stored} | stored
+    return cast(RoundFacts, stored)

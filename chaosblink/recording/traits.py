@@ -1,11 +1,16 @@
-"""What a fault declares about itself, so that no other module needs to know it by name."""
+"""What a fault declares about itself, so that no other module needs to know it by name.
+
+A round's timeline keeps the main traits, so that a run is judged alike without the package that injected its fault.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
+from chaosblink.history import Event
 from chaosblink.system import plugins
 
 RECORDED = ("removes", "sudden", "planned", "hangs", "freezes", "silent")
@@ -114,4 +119,52 @@ def at_a_stage(fault: str) -> dict[str, Any]:
 def for_timeline(fault: str) -> dict[str, Any]:
     """Return the data that tells a report about a fault; empty if it declares no traits."""
     traits = declared(fault)
-    return {"traits": {name: getattr(traits, name) for name in RECORDED}} if traits else {}
+    return _as_event_data(traits) if traits else {}
+
+
+def traits_of(bitten: Event) -> Traits:
+    """Return the traits of the fault that took effect in this event of a loaded round."""
+    return _recorded(bitten) or Traits()
+
+
+def filled_in(events: Iterable[Event]) -> list[Event]:
+    """Return a timeline in which every fault that took effect has traits. Early releases recorded only its name."""
+
+    def upgraded(event: Event) -> Event:
+        if event.kind != "fault" or event.data.get("event") != "bitten" or _recorded(event):
+            return event
+        return replace(event, data=event.data | _as_event_data(_implied_by(str(event.data.get("fault")))))
+
+    return [*map(upgraded, events)]
+
+
+def _as_event_data(traits: Traits) -> dict[str, Any]:
+    return {"traits": {name: getattr(traits, name) for name in RECORDED}}
+
+
+def _recorded(bitten: Event) -> Traits | None:
+    import msgspec  # the programs that only inject a fault do not need it
+
+    try:
+        return msgspec.convert(bitten.data.get("traits"), Traits)
+    except msgspec.ValidationError:
+        return None
+
+
+def _implied_by(fault: str) -> Traits:
+    """Return the traits that a fault's name implies."""
+    removes: Literal["", "server", "pod", "node", "other"] = ""
+    if re.search("delete|drain", fault):
+        removes = "pod"
+    elif fault in ("kill", "stop", "pause", "isolate", "power-off"):
+        removes = "server"
+    elif re.search("kill|stop|pause|isolate|power-off", fault):
+        removes = "node" if fault.startswith("node") else "other"
+    return Traits(
+        removes=removes,
+        sudden=bool(re.search("kill|pause|isolate|power-off", fault)),
+        planned=fault == "switchover",
+        hangs="pause" in fault or "isolate" in fault,
+        freezes=fault == "pause",
+        silent=fault == "power-off",
+    )

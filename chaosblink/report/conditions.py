@@ -10,7 +10,8 @@ from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.verdicts import STOPPED
-from chaosblink.recording.recorded_run import WORDS, Run
+from chaosblink.recording.recorded_run import Run
+from chaosblink.recording.run_facts import WORDS, RunFacts
 from chaosblink.system import text_files
 
 Pairs = list[tuple[str, str]]
@@ -42,7 +43,7 @@ def words(run: Run) -> dict[str, Any]:
     return general | run.facts[WORDS] if isinstance(run.facts.get(WORDS), dict) else general
 
 
-def _tested(facts: dict[str, Any]) -> str:
+def _tested(facts: RunFacts) -> str:
     """Return the platform's words on what a verdict is about; empty if it has none."""
     return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
 
@@ -124,7 +125,7 @@ def tables(run: Run) -> dict[str, Pairs]:
     }
     judges = ("promises", promises.judged_by(run.folder, run.target))
     logins = [("logins through", way)] if (way := logins_through(run)) else []
-    read = {title: pairs(run.facts[name]) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
+    read = {title: pairs(run.facts.get(name)) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
     return (
         {"The run": [*pairs(rest), *logins, judges]}
         | read

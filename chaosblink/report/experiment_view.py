@@ -7,10 +7,11 @@ from typing import Any
 
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import load, superseded
+from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.impact.measured import since_first_success
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.own_tests import TESTS
+from chaosblink.recording.round_folder import load
 from chaosblink.report import offered, served, tables
 from chaosblink.report.graphs import chart_round, chart_rounds
 from chaosblink.report.graphs.canvas import Figure, is_number

@@ -16,7 +16,8 @@ from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED, PASS, facts_of, key, word_of
 from chaosblink.judgement.promises import of_run
-from chaosblink.recording.recorded_run import _facts, read_object
+from chaosblink.recording import run_facts
+from chaosblink.recording.files import read_object
 from chaosblink.report.conditions import _tested
 from chaosblink.report.verdict_view import amount, sentence
 from chaosblink.system import text_files
@@ -32,7 +33,7 @@ _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 def junit(run: Path, outcome: Outcome | None = None) -> Path:
     """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
     outcome = outcome or decide(run)
-    facts = _facts(run, {})
+    facts = run_facts.read(run)
     target = str(facts.get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
     names = {promise.id: promise.on(target).case_name for promise in of_run(run)}

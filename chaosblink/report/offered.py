@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OWN_PATH
-from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import DELAYED
+from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import Figure, Look, chart
 from chaosblink.report.graphs.chart_round import Window, binned, lines
 

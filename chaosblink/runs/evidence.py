@@ -12,11 +12,11 @@ from pathlib import Path
 
 from chaosblink import components
 from chaosblink.components.questions import Answer
-from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallClock, read_events
+from chaosblink.history import Event, Operation, WallClock, read_events
 from chaosblink.instances import Instance
-from chaosblink.judgement.checkers.coverage import _end_of
 from chaosblink.platforms import Target
-from chaosblink.system import text_files
+from chaosblink.recording import round_folder
+from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.system.redaction import without_known
 
 
@@ -81,14 +81,12 @@ def remove_secrets(files: Iterable[Path]) -> None:
                 file.write_bytes(kept.encode(errors="surrogateescape"))
 
 
-def _note_lengths(folders: Collection[Path]) -> None:
-    """Add the length and the end of each recording to round.json, so that a file that loses its end is noticed."""
+def seal(folders: Collection[Path]) -> None:
+    """Remove the secrets from these rounds' files, and then note where each recording ends."""
     for folder in folders:
-        remove_secrets(folder.rglob("*"))  # first, because it changes the lengths
-        with suppress(OSError, ValueError):
-            ends = {file.name: _end_of(file) for file in sorted(folder.glob("*.jsonl"))}
-            facts = text_files.read_json(folder / "round.json") | {"ends": ends}
-            text_files.write_text(folder / "round.json", json.dumps(facts, indent=1))
+        remove_secrets(folder.rglob("*"))
+        with suppress(OSError, ValueError):  # the round may not have been recorded
+            round_folder.note_ends(folder)
 
 
 def _changes(events: Iterable[Event]) -> Iterator[tuple[int, str]]:

@@ -38,8 +38,8 @@ from chaosblink.platforms.hosts import consent, locks
 from chaosblink.platforms.hosts.target import HostsTarget, state_of
 from chaosblink.platforms.kubernetes import names
 from chaosblink.publish.earlier import Earlier
-from chaosblink.recording.recorded_run import WORDS
 from chaosblink.recording.rule_results import FAIL
+from chaosblink.recording.run_facts import WORDS
 from chaosblink.runs import agreement, ledger, locustfiles, preflight, rule_verdicts, run_folder, scratch
 from chaosblink.runs.run import Progress, check_options, on
 from chaosblink.system import plugins

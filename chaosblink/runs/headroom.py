@@ -9,9 +9,9 @@ from pathlib import Path
 from statistics import fmean, median
 
 from chaosblink.history import MACHINE, Tail
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
 from chaosblink.judgement.slowness import SPARE_SHARE
+from chaosblink.recording.clients import Client
 
 RISE, JITTER_MS = 2.0, 50.0
 """A latency is steady while its median is at most this multiple of its recent best, plus this time."""

@@ -18,7 +18,7 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.round_facts import RoundFacts
-from chaosblink.runs.watch import Unwell
+from chaosblink.runs.watch import FailedBaseline
 from chaosblink.system.child_process import ChildProcess, what_went_wrong
 from chaosblink.waiting import Timeout, repeated, until
 
@@ -29,12 +29,12 @@ QUIET_S, AGAIN_S = 15.0, 60.0
 
 @contextmanager
 def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -> Iterator[None]:
-    """Wait until every server is in service, or raise Unwell; then report the long waits of the round in `folder`."""
+    """Wait until every server is in service, or raise FailedBaseline. Then report the round's long waits."""
     if not isinstance(target, FileTarget):
         yield
         return
     for kind in () if weakened else target.parts:
-        _until_whole(target, kind, progress)
+        _until_healthy(target, kind, progress)
     telling = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
     with telling, after_start.attending_pods(target, folder / "timeline.jsonl"):
         yield
@@ -66,7 +66,7 @@ def not_back(target: Target, folder: Path) -> RoundFacts:
     return {NOT_BACK: sorted(away)} if away else {}
 
 
-def _until_whole(target: FileTarget, kind: str, progress: Progress) -> None:
+def _until_healthy(target: FileTarget, kind: str, progress: Progress) -> None:
     servers, within = components.of(target, kind), seconds(target.parts[kind].redundant_within)
     why, announced = "", False
 
@@ -81,7 +81,7 @@ def _until_whole(target: FileTarget, kind: str, progress: Progress) -> None:
     with suppress(Timeout):
         until(whole, within, f"{kind} is whole", every=1.0)
         return
-    raise Unwell(f"no fault was injected, because {servers.title} is not whole: {_advised(target, kind, why)}")
+    raise FailedBaseline(f"no fault was injected, because {servers.title} is not whole: {_advised(target, kind, why)}")
 
 
 def _advised(target: FileTarget, kind: str, why: str) -> str:

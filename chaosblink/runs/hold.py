@@ -14,13 +14,14 @@ import time
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from chaosblink.history import HOLD, Event, Tail
+from chaosblink.history import Event, Tail
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
 from chaosblink.platforms.file.method_settings import BOUNDS_HELD
+from chaosblink.recording.files import HOLD
 from chaosblink.runs import for_pytest
 from chaosblink.runs.streams import LOOK_EVERY_S
 from chaosblink.runs.watch import Watch

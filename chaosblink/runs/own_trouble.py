@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
+from chaosblink.recording.files import HISTORY, JOURNAL, TIMELINE
 from chaosblink.recording.round_facts import Trouble
 from chaosblink.system import text_files
 from chaosblink.system.child_process import ChildProcess

@@ -15,8 +15,8 @@ from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.clients import SPARSE_MS
-from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.recording.clients import SPARSE_MS
+from chaosblink.recording.files import RUN, read_object
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""

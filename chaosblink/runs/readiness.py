@@ -8,20 +8,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
-import msgspec
-
 from chaosblink import components
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.conformance.live import apply_rules
 from chaosblink.history import read_events
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.readiness import Readiness, Reading
-from chaosblink.judgement.checkers.rounds import READINESS, TIMELINE
-from chaosblink.judgement.size import Size
+from chaosblink.judgement.checkers.readiness import broken_rules, rules_in_doubt
 from chaosblink.platforms import Target
-from chaosblink.recording.recorded_run import RUN, read_object
+from chaosblink.recording import readiness, run_facts
+from chaosblink.recording.files import READINESS, TIMELINE
+from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.rule_results import FAIL, UNKNOWN, RuleResult
-from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 _SETTLES_WITHIN_S = 60.0
@@ -44,28 +41,28 @@ def before_fault(target: Target, stores: Collection[str], folder: Path, progress
 def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
     """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
     unsettled = _unsettled(target, folder)
-    deletes_data = bool(read_object(folder.parents[1] / RUN, {}).get("options", {}).get("deletes_data"))
+    deletes_data = bool(run_facts.read_as_stored(folder.parents[1]).get("options", {}).get("deletes_data"))
     found = Readiness()
 
     def settled() -> bool:
         nonlocal found
         found = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
-        return not (found.broken() or found.in_doubt())
+        return not (broken_rules(found) or rules_in_doubt(found))
 
     if not settled():
-        awaited = names([each.rule for each in (*found.broken(), *found.in_doubt())])
+        awaited = names([each.rule for each in (*broken_rules(found), *rules_in_doubt(found))])
         progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
         with suppress(Timeout):
             until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
-    text_files.write_text(folder / READINESS, msgspec.json.format(msgspec.json.encode(found), indent=1).decode())
+    readiness.write(folder, found)
 
 
 def _just_read(experiment: Path) -> list[RuleResult] | None:
     """Return the rules as the last round has just read them. Another burst of logins would slow a small platform."""
     for file in experiment.glob(f"round-*/{READINESS}"):
         if 0 <= time.time() - file.stat().st_mtime < _FRESH_S:
-            last = msgspec.json.decode(file.read_bytes(), type=Readiness)
-            return last.after.rules if last.after.rules == last.before.rules else None
+            last = readiness.read(file.parent)
+            return last.after.rules if last and last.after.rules == last.before.rules else None
     return None
 
 
@@ -73,12 +70,12 @@ def _read(
     target: Target, stores: Collection[str], before: list[RuleResult], known: list[RuleResult] | None = None
 ) -> Reading:
     with ThreadPoolExecutor() as pool:
-        sizes = {store: pool.submit(_size, target, store) for store in stores}
+        sizes = {store: pool.submit(size_of, target, store) for store in stores}
         rules = known or apply_rules(target, before=before)
         return Reading(rules, {store: each.result() for store, each in sizes.items()})
 
 
-def _size(target: Target, store: str) -> Size | None:
+def size_of(target: Target, store: str) -> Size | None:
     """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
     kind, _, number = store.partition("-")
     servers = components.of(target, kind)

@@ -28,16 +28,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.experiment_environment import for_commands
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_points import SinglePointExperiment
-from chaosblink.history import (
-    OWN_LOAD,
-    SESSIONS,
-    STATES,
-    Event,
-    Tail,
-    read_events,
-    read_operations,
-    write_lines,
-)
+from chaosblink.history import OWN_LOAD, STATES, Event, Tail, read_events, read_operations, write_lines
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
@@ -46,20 +37,20 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
-from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, TIMELINE
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.maintenance import sight
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.file.method_settings import Settings
-from chaosblink.recording.releases import RULES
+from chaosblink.recording.files import HISTORY, JOURNAL, SESSIONS, TIMELINE
 from chaosblink.recording.round_facts import PathFacts, RoundFacts, Trouble
+from chaosblink.recording.round_rules import CURRENT
 from chaosblink.report.console import RoundLine
 from chaosblink.runs import evidence, false_start, health_check, ledger, readiness, rejoining, round_end, scratch
 from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.own_trouble import Lookout, OwnTrouble, remove_torn_lines, wait_for_room, with_room
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
-from chaosblink.runs.watch import Unwell
+from chaosblink.runs.watch import FailedBaseline
 from chaosblink.system.child_process import ChildProcess, what_went_wrong
 from chaosblink.waiting import Timeout, until
 
@@ -83,7 +74,7 @@ def run_rounds(
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
-    Raise Unwell or Timeout if the platform is not ready for a fault, or FalseStart if the machine may be the cause.
+    Raise FailedBaseline or Timeout if the platform is not ready, or FalseStart if the machine may be the cause.
     Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
     Our own trouble raises FalseStart before a fault, and OwnTrouble once the spoilt round is recorded.
     """
@@ -95,7 +86,7 @@ def run_rounds(
         interlude.end()  # the preparation may interrupt logins on purpose
     streams = Streams(target, run, experiment, interlude, rates)
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
-        running.callback(evidence._note_lengths, [run / each.folder for each in planned])
+        running.callback(evidence.seal, [run / each.folder for each in planned])
         running.callback(evidence.write_events, [run / each.folder for each in planned])  # the streams add the roles
         first = planned[0]
         with _restarted_after_trouble(streams.lookout, run, first), false_start.noticed(run / first.folder / GO_FILE):
@@ -187,7 +178,7 @@ class RoundUnderWay:
             pace=streams.rates.pace,
             one_set=all(name.partition("-")[2] in ("", "1") for name in stores.written_to(spec)),
             machine_watched=True,
-            rules=RULES,
+            rules=CURRENT,
         )
 
     def run(self, weakened: bool) -> None:
@@ -263,7 +254,7 @@ class RoundUnderWay:
         until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.2)
         health_check.check_toolkit(toolkit)
         self._until_succeeded(writers, self._patient)
-        with suppress(Unwell) if weakened else nullcontext():
+        with suppress(FailedBaseline) if weakened else nullcontext():
             if unmet := self._streams.until_ready(writers, self._settles_within):
                 self._tell(f"injecting the fault after a wait of {self._settles_within:g} s, although {names(unmet)}")
         health_check.check_toolkit(toolkit)
@@ -305,7 +296,7 @@ class RoundUnderWay:
             self._progress(f"warning: {unseen[name]['why']}")
             self._mark("redundant", component=name, redundant=False, why=unseen[name]["why"])
         self._facts["unseen"] = unseen
-        self._streams.watch._locked_out = [name for name, each in unseen.items() if "errors" in each]
+        self._streams.watch.locked_out = [name for name, each in unseen.items() if "errors" in each]
 
     def _wait(self, fault: dict[str, int]) -> None:
         """Wait until every client is served as before the fault."""
@@ -400,7 +391,7 @@ class RoundUnderWay:
         self._mark(STATES, under_fault=under_fault, **evidence.states(self._target))
 
     def _until_succeeded(self, writers: ChildProcess, paths: list[PathSpec]) -> None:
-        """Wait for the first successes on these paths; Unwell if they do not come."""
+        """Wait for the first successes on these paths; FailedBaseline if they do not come."""
 
         def lacking() -> list[str]:
             if self._lookout.look():
@@ -415,7 +406,7 @@ class RoundUnderWay:
             busy = f"the machine was {psutil.cpu_percent():.0f}% busy"
             errors = [op.reason for op in read_operations(self._folder / "history.jsonl") if op.reason]
             busy += f"; the last error was {errors[-1]}" if errors else ""
-            raise Unwell(f"{timeout}; successes so far: {', '.join(lacking())}; {busy}") from None
+            raise FailedBaseline(f"{timeout}; successes so far: {', '.join(lacking())}; {busy}") from None
         self._lookout.check()
 
     def _fault(self) -> dict[str, int]:

@@ -8,19 +8,13 @@ from pathlib import Path
 
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.final_reads import read_all
-from chaosblink.history import (
-    PATIENT,
-    STOCK_READS,
-    WallClock,
-    read_events,
-    read_operations,
-    write_lines,
-)
+from chaosblink.history import WallClock, read_events, read_operations, write_lines
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.judgement.checkers.stock_writes import merged
-from chaosblink.judgement.checkers.unseen import without_bypasses
 from chaosblink.maintenance import sight
+from chaosblink.recording.files import PATIENT, STOCK_READS
 from chaosblink.recording.round_facts import RoundFacts
+from chaosblink.recording.stock_writes import merged
+from chaosblink.recording.unseen import without_bypasses
 from chaosblink.runs import evidence
 from chaosblink.runs.streams import Streams
 

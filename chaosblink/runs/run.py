@@ -27,7 +27,8 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render
 from chaosblink.recording import circumstances, own_tests
-from chaosblink.recording.recorded_run import ASKED_FOR, read_run
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.run_facts import ASKED_FOR
 from chaosblink.report import highest_load
 from chaosblink.report.overview import scope, summary
 from chaosblink.report.terminal import Terminal
@@ -36,7 +37,7 @@ from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
 from chaosblink.runs.round import run_rounds, write_round
 from chaosblink.runs.streams import Interlude, own_locustfile
-from chaosblink.runs.watch import Unwell
+from chaosblink.runs.watch import FailedBaseline
 from chaosblink.system import plugins
 from chaosblink.waiting import Timeout
 
@@ -300,7 +301,7 @@ class Session:
                 self._stop(f"{TOO_SMALL} (work took {error.slowness:.1f} times as long)")
             else:
                 self._ended_early(chosen, left[0], str(error))
-                if isinstance(error, Unwell) and not left[0].repeats:
+                if isinstance(error, FailedBaseline) and not left[0].repeats:
                     self._unwell_in = chosen.name
             return False
         return True

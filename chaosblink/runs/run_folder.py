@@ -21,10 +21,9 @@ import click
 import psutil
 
 from chaosblink import __version__
-from chaosblink.history import CACHE_USE, FORM_LOGINS
-from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
+from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS
 from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
 from chaosblink.system.environment import SUMMARY_FOLLOWS

@@ -18,7 +18,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.maintenance import sight
 from chaosblink.platforms import Target
-from chaosblink.recording.round_facts import _Unseen
+from chaosblink.recording.round_facts import Unseen
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
 from chaosblink.runs.streams import Streams
@@ -53,13 +53,13 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
         within = CLEAN_WITHIN_S
         raise
     finally:
-        if streams.told:
+        if streams.spec:
             with undisturbed():
-                unseen, specs = _unseen(written), [*written, streams.told]
+                unseen, specs = _unseen(written), [*written, streams.spec]
                 left = _remove_moved(target, specs, unseen)
                 left += remove(target, [], within=0) if unseen else remove(target, specs, within)
-                advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(streams.told))
-                _report(Path(streams.told.folder).parents[1], advised, progress)
+                advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(streams.spec))
+                _report(Path(streams.spec.folder).parents[1], advised, progress)
             if left and written and (file := Path(written[-1].folder, "round.json")).exists():
                 about = json.loads(file.read_text())
                 file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
@@ -75,7 +75,7 @@ def _end_sessions(logins: Logins) -> list[str]:
     return [f"{line}; end them at the provider, or let them expire" for line in logins.end_remaining()]
 
 
-def _unseen(written: list[Spec]) -> dict[str, _Unseen]:
+def _unseen(written: list[Spec]) -> dict[str, Unseen]:
     """Return the stores that the last round has lost sight of. To wait for their servers would not help."""
     try:
         return dict(json.loads(Path(written[-1].folder, "round.json").read_text())["unseen"])
@@ -83,7 +83,7 @@ def _unseen(written: list[Spec]) -> dict[str, _Unseen]:
         return {}
 
 
-def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, _Unseen]) -> list[str]:
+def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
     left: dict[str, None] = {}
     for leader in sight.to_read([], unseen):
@@ -180,7 +180,7 @@ def renewed(target: Target) -> Iterator[None]:
 
 
 def _watch(target: Target, streams: Streams, written: list[Spec]) -> None:
-    for spec in (each for each in (*written[-1:], streams.told) if each and Path(each.folder).exists()):
+    for spec in (each for each in (*written[-1:], streams.spec) if each and Path(each.folder).exists()):
         now = replace(spec, instances=target.instances())
         for name in stores.written_to(now):
             stores.of(now, name).watch_policy()

@@ -24,18 +24,19 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components import KNOWN, store_for
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.history import APPLICATIONS, ARRIVALS, UNANSWERED, Event, FinalRead, Operation, Tail
-from chaosblink.judgement.checkers.clients import STOCK_PAUSE_MS
+from chaosblink.history import UNANSWERED, Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Instance, Target
+from chaosblink.recording.clients import STOCK_PAUSE_MS
+from chaosblink.recording.files import APPLICATIONS, ARRIVALS
+from chaosblink.recording.stock_writes import looked_for
 from chaosblink.runs import ledger, specs
 from chaosblink.runs.headroom import Headroom
 from chaosblink.runs.own_trouble import Lookout, with_room
 from chaosblink.runs.rates import HALF, Rates, of_run
-from chaosblink.runs.watch import Unwell, Watch
+from chaosblink.runs.watch import FailedBaseline, Watch
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.environment import DESCRIPTION
 from chaosblink.waiting import Timeout, until
@@ -59,7 +60,7 @@ SOURCES = {
 
 
 @dataclass(frozen=True, slots=True)
-class Span:
+class RoundSpan:
     """When a round's recording begins, and when its fault was requested (monotonic ns).
 
     It begins when the last round has recovered, or when all clients have started.
@@ -96,10 +97,10 @@ class Interlude:
 class Streams:
     """The clients that run through all rounds of an experiment. As a context manager, it starts and stops them.
 
-    `book` is the file with the instances' current addresses, and `told` is the clients' `Spec`.
+    `book` is the file with the instances' current addresses, and `spec` is the clients' `Spec`.
     """
 
-    told: Spec | None = None
+    spec: Spec | None = None
     watch: Watch
     """Watches the operations since the last round ended."""
 
@@ -117,7 +118,7 @@ class Streams:
         self._folder = run / experiment.name / f"streams-{earlier + 1}"
         self._clients: list[ChildProcess] = []
         self._headroom = Headroom(self._folder / "timeline.jsonl")
-        self._spans: dict[Path, Span] = {}
+        self._spans: dict[Path, RoundSpan] = {}
         self._spoilt: Path | None = None
         self._calm_since = 0
         self._recovered: Watch | None = None
@@ -140,9 +141,9 @@ class Streams:
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
             name = "-".join((self._run.name, *self._folder.parts[-2:], "logins"))
             spec = workload.clients(self._target, name, self._folder, [], self.book)
-            self.told = replace(spec, paths=self.rates.applied(workload.login_paths(spec)))
-            self.with_logins = bool(self.told.paths)
-            ledger.add(self._target, self.told)
+            self.spec = replace(spec, paths=self.rates.applied(workload.login_paths(spec)))
+            self.with_logins = bool(self.spec.paths)
+            ledger.add(self._target, self.spec)
             self._start_clients(started)
             self._running = started.pop_all()
         self.count_from_here()
@@ -168,14 +169,14 @@ class Streams:
 
     def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
-        assert self.told is not None
-        slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
+        assert self.spec is not None
+        slowest = max((path.interval_ms / 1000 for path in (*self.spec.paths, *paths)), default=0)
         return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
 
     def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = bool) -> list[str]:
         """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
 
-        Raise Unwell if service does not become normal, and PlatformError if a client has died. Return any other
+        Raise FailedBaseline if service does not become normal, and PlatformError if a client has died. Return any other
         condition that is still unmet. `stop` ends the wait early.
         """
         clients = [writers, *self._clients]
@@ -190,7 +191,9 @@ class Streams:
             client.check()
         self.lookout.check()
         if left and (unwell := self.watch.troubles()):
-            raise Unwell(f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}")
+            raise FailedBaseline(
+                f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}"
+            )
         return left
 
     def until_recovered(self) -> None:
@@ -207,12 +210,12 @@ class Streams:
 
     def spoilt(self, folder: Path, injecting: int) -> None:
         """Keep all that was recorded of a round in spite of our own trouble, because it may prove a failure."""
-        self._spans.setdefault(folder, Span(self._calm_since, injecting))
+        self._spans.setdefault(folder, RoundSpan(self._calm_since, injecting))
         self._spoilt = folder
 
     def recovered(self, folder: Path, injecting: int, normal: bool = True) -> None:
         """End the recording of this folder's round, and begin that of the next."""
-        self._spans[folder] = Span(self._calm_since, injecting)
+        self._spans[folder] = RoundSpan(self._calm_since, injecting)
         self._recovered = self.watch if normal else None
         self.count_from_here()
 
@@ -223,13 +226,13 @@ class Streams:
 
         A follower whose `earlier` read is incomplete stays so, and is not waited for again.
         """
-        assert self.told is not None
-        every = [stores.of(self.told, name) for name in stores.written_to(self.told)]
+        assert self.spec is not None
+        every = [stores.of(self.spec, name) for name in stores.written_to(self.spec)]
         paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in every if store.finds_stock_writes]
         failed = {(read.store.partition("-")[0], read.instance): read.role for read in earlier if not read.complete}
         behind = {(kind, name) for (kind, name), role in failed.items() if _follows(kind, role)}
         servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in behind]
-        began, now = time.monotonic_ns(), replace(self.told, paths=paths, instances=servers)
+        began, now = time.monotonic_ns(), replace(self.spec, paths=paths, instances=servers)
         reads = read_all(now)
         self._follow_stock()
         reads = [replace(read, at=began, ids=[x for x in read.ids if x not in self._earlier_ids]) for read in reads]
@@ -293,8 +296,8 @@ class Streams:
             [*python, "chaosblink.observer", str(observer.write(self._folder / "observer.json"))],
             "timeline.jsonl",
         )
-        assert self.told is not None
-        spec_file = str(self.told.write(self._folder / "logins.json"))
+        assert self.spec is not None
+        spec_file = str(self.spec.write(self._folder / "logins.json"))
         if self.with_logins:
             self._logins = ChildProcess(
                 "logins", [*python, "chaosblink.clients", spec_file], self._folder / "logins.log"
@@ -302,7 +305,7 @@ class Streams:
             started.callback(self._stop_logins)
             first_line(self._logins, "history.jsonl")
             self._between = self._interlude.end() if self._interlude else []
-        if any(stores.of(self.told, name).stock_clients for name in stores.written_to(self.told)):
+        if any(stores.of(self.spec, name).stock_clients for name in stores.written_to(self.spec)):
             start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
         if self.with_logins:
             command, env = self._locust()
@@ -326,7 +329,7 @@ def own_locustfile() -> Path | None:
     return file if file and file.exists() else None
 
 
-def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
+def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
     """Copy the streams' lines into each round's files, from the previous recovery up to the next fault.
 
     The calm between two faults belongs to both rounds: it shows that one recovered and that the other began healthy.

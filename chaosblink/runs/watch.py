@@ -12,9 +12,9 @@ from typing import Any
 from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
-from chaosblink.judgement.checkers.clients import Client, as_operation, gathered
 from chaosblink.judgement.checkers.outage import commonest_errors, described
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
+from chaosblink.recording.clients import Client, as_operation, gathered
 
 MARGIN = 0.5
 """The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
@@ -24,7 +24,7 @@ KEPT_NS = 18 * LONGEST_NS
 """Operations after the fault are forgotten at this age, so that a long round needs little time and memory."""
 
 
-class Unwell(PlatformError):
+class FailedBaseline(PlatformError):
     """The platform was not in normal service before a fault, so none was injected."""
 
 
@@ -37,7 +37,7 @@ class Watch:
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
         self._load: list[Operation] = []
-        self._locked_out: Collection[str] = ()
+        self.locked_out: Collection[str] = ()
         """The components that refuse our clients, which are therefore not waited for."""
         self._numbers = count()
         self._begun, self._since = 0, time.monotonic_ns()
@@ -65,7 +65,7 @@ class Watch:
         if found or not self._begun or not latency:
             return found
         calm = service.calm_since(clients, self._since)
-        return [why for client in clients if (why := service.abnormal(client, self._begun, calm, MARGIN))]
+        return [str(fact) for client in clients if (fact := service.abnormal(client, self._begun, calm, MARGIN))]
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
@@ -94,7 +94,7 @@ class Watch:
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
         clients = gathered(self._paths, self._probes, self._stock, self._load).values()
-        return [each for each in clients if store_of(each.path).partition("-")[0] not in self._locked_out]
+        return [each for each in clients if store_of(each.path).partition("-")[0] not in self.locked_out]
 
 
 def _without(victims: Collection[str], client: Client) -> Client:
@@ -113,8 +113,8 @@ def _not_clean(client: Client, since: int, now: int) -> str:
     quiet_ms = client.pause_ms or LAG_MS + 2 * client.interval_ms
     if not operations or now - max(op.end for op in operations) > quiet_ms * 1e6:
         return f"{client.title} gets no answer"
-    if why := service.unwell(replace(client, operations=operations), strays=0):
-        return why
+    if errors := service.failing(replace(client, operations=operations), strays=0):
+        return str(errors)
     for request, alike in client.by_request().items():
         if alike[-1].outcome != "ok":
             return f"{described(client, request)} has not succeeded since it failed{commonest_errors(alike[-1:])}"

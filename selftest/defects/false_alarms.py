@@ -15,7 +15,9 @@ from chaosblink.cli.options import clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
-from chaosblink.recording.recorded_run import RUN, SHARDS, Run, read_run
+from chaosblink.recording.files import RUN
+from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.recording.run_facts import SHARDS
 from chaosblink.system.locations import RUNS
 from selftest.defects.planting import PLANTED
 

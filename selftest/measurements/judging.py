@@ -15,9 +15,9 @@ from pathlib import Path
 
 import click
 
-from chaosblink.history import ARRIVALS, read_requests
-from chaosblink.judgement.checkers.rounds import LOAD
+from chaosblink.history import read_requests
 from chaosblink.publish.outputs import publish
+from chaosblink.recording.files import ARRIVALS, LOAD
 
 
 def multiply(file: Path, times: int) -> int:

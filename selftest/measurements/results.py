@@ -19,7 +19,9 @@ from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, UNKNOWN, Judged, word_of
 from chaosblink.judgement.verdicts import judge, read_verdicts
-from chaosblink.recording.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
+from chaosblink.recording.files import PLAN
+from chaosblink.recording.recorded_run import Run, check_folder, is_strict, read_run
+from chaosblink.recording.run_facts import SHARDS
 from chaosblink.report.cells.answer import AFTER, NOT_MEASURED, Answer
 from chaosblink.report.conditions import text
 from chaosblink.report.overview import answers

@@ -17,9 +17,9 @@ import bson
 import pymongo
 import pytest
 
-from chaosblink.history import PATIENT, read_operations
-from chaosblink.judgement.checkers.rounds import HISTORY
+from chaosblink.history import read_operations
 from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.recording.files import HISTORY, PATIENT
 from chaosblink.waiting import until
 from selftest.track_record.trial import WITHIN_S
 

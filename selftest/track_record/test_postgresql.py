@@ -17,9 +17,9 @@ from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.finding import milliseconds
-from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import writer as postgresql
+from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.waiting import until
 from selftest.track_record.trial import WITHIN_S, Trial, watch
 

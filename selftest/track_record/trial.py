@@ -19,11 +19,13 @@ from chaosblink.faults.effect import snapshot
 from chaosblink.history import Event, read_operations, write_lines
 from chaosblink.instances import Instance
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker, rounds
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.redis.link import RedisRoute
+from chaosblink.recording import round_folder
+from chaosblink.recording.files import FINAL_READS, HISTORY, TIMELINE
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import Timeout, until
 
@@ -104,14 +106,14 @@ class Trial:
 
     def writes_succeed(self, since: int = 0) -> bool:
         """Return whether the latest writes since this moment (ns) succeeded, enough of them for a round to count."""
-        operations = sorted(read_operations(self.folder / rounds.HISTORY), key=lambda op: op.start)
+        operations = sorted(read_operations(self.folder / HISTORY), key=lambda op: op.start)
         return sum(op.outcome == "ok" and op.start > since for op in operations[-SUCCESSES:]) == SUCCESSES
 
     def observe_postgresql(self) -> None:
         """Start the suite's observer, and wait until it has seen the primary."""
         password, servers = str(self.target.secret_file("chaos-password")), self.target.instances("postgresql")
         self._accompany("observer", ObserverSpec(str(self.folder), [], servers, files={"chaos-password": password}))
-        until(lambda: '"primary"' in (self.folder / rounds.TIMELINE).read_text(), WITHIN_S, "the primary is observed")
+        until(lambda: '"primary"' in (self.folder / TIMELINE).read_text(), WITHIN_S, "the primary is observed")
 
     def _accompany(self, name: str, spec: Spec | ObserverSpec) -> None:
         command = [sys.executable, "-m", f"chaosblink.{name}", str(spec.write(self.folder / f"{name}.json"))]
@@ -135,13 +137,13 @@ class Trial:
 
     def event(self, kind: str, at: int = 0, **data: Any) -> None:
         """Add to the timeline; by default, at the current time."""
-        write_lines(self.folder / rounds.TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
+        write_lines(self.folder / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
 
     def read_back(self) -> None:
         """Wait for the recovery, stop the writer, and record what every server holds."""
         self.until_redundant(self.settings["component"])
         self.children.close()
-        write_lines(self.folder / rounds.FINAL_READS, read_all(self._spec))
+        write_lines(self.folder / FINAL_READS, read_all(self._spec))
 
     def judge(self, promise_id: str) -> Finding:
         """Stop recording, and apply the checker and bound of a promise to the paths that were written."""
@@ -149,11 +151,11 @@ class Trial:
         (self.folder / "round.json").write_text(json.dumps(self.settings))
         promise = {each.id: each for each in promises.load()}[promise_id]
         paths = {"paths": [*self.settings["paths"]]} if "paths" in promise.arguments else {}
-        return checker(promise.checker)(rounds.load(self.folder), promise.bound, **promise.arguments | paths)
+        return checker(promise.checker)(round_folder.load(self.folder), promise.bound, **promise.arguments | paths)
 
     def refused_with(self, reason: str) -> bool:
         """Return whether a write failed for this reason."""
-        return any(op.reason == reason for op in read_operations(self.folder / rounds.HISTORY))
+        return any(op.reason == reason for op in read_operations(self.folder / HISTORY))
 
     def logged(self, component: str, text: str) -> bool:
         """Return whether an instance of the component has logged this text."""

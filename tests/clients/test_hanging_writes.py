@@ -7,9 +7,10 @@ import pytest
 
 from chaosblink.clients import applications
 from chaosblink.clients.spec import Spec
-from chaosblink.history import APPLICATIONS, UNANSWERED, Operation, read_operations, write_lines
+from chaosblink.history import UNANSWERED, Operation, read_operations, write_lines
 from chaosblink.judgement.checkers import unaided
-from chaosblink.runs.streams import Span, share_out
+from chaosblink.recording.files import APPLICATIONS
+from chaosblink.runs.streams import RoundSpan, share_out
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND
 
@@ -45,7 +46,7 @@ def test_only_a_long_wait_at_the_end_counts_against_the_round(tmp_path, waited_s
     served = history([("ok", 35 - waited_s)], POOL, 250, begin=T0 - 5 * SECOND)
     waiting = Operation(POOL, "write", "last", start, start, END + SECOND, "unknown", UNANSWERED)
     write_lines(tmp_path / APPLICATIONS, [*served, waiting])
-    share_out(tmp_path, {folder: Span(0, T0)}, END)
+    share_out(tmp_path, {folder: RoundSpan(0, T0)}, END)
     recorded = a_round(around([("ok", 30)]), held_until=T0 + 20 * SECOND)
     recorded.applications = read_operations(folder / APPLICATIONS)
     assert recorded.applications[-1].outcome == last

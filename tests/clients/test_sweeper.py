@@ -15,11 +15,12 @@ import psutil
 import pytest
 
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import PATIENT, read_operations
+from chaosblink.history import read_operations
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, parameters
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
+from chaosblink.recording.files import PATIENT
 from chaosblink.waiting import until
 from tests.support.clients.no_standby import no_standby
 from tests.support.clients.writers import WITHIN, succeed, writers

@@ -13,6 +13,7 @@ from chaosblink.conformance import live
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import readiness as in_a_round
 from chaosblink.platforms.file import platform_file
+from chaosblink.recording import readiness as stored
 from chaosblink.report.clusters import Clusters
 from chaosblink.report.readiness import Readiness
 from tests.support.user_commands import written
@@ -67,7 +68,9 @@ def test_a_finding_does_not_hide_it():
 def test_it_does_not_put_a_round_in_doubt_as_a_missing_right_does():
     [before], [after] = readiness().results, readiness(*HOOK).results
     for now, doubts in ((after, 0), (replace(after, not_understood=()), 1)):
-        assert len(in_a_round.Readiness(in_a_round.Reading([before]), in_a_round.Reading([now])).in_doubt()) == doubts
+        assert (
+            len(in_a_round.rules_in_doubt(stored.Readiness(stored.Reading([before]), stored.Reading([now])))) == doubts
+        )
 
 
 def test_a_platform_file_names_it_after_a_rule(tmp_path):

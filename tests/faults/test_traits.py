@@ -8,13 +8,14 @@ import pytest
 from chaosblink import faults
 from chaosblink.faults.kill import Kill
 from chaosblink.history import Event
-from chaosblink.judgement.fault_traits import traits_of
 from chaosblink.recording import traits
+from chaosblink.recording.traits import traits_of
 from chaosblink.system import plugins
 
 
 def bitten(**data):
-    return Event(1, "fault", {"event": "bitten", **data})
+    [event] = traits.filled_in([Event(1, "fault", {"event": "bitten", **data})])
+    return event
 
 
 @pytest.mark.parametrize("name", faults.names())
@@ -56,4 +57,4 @@ def test_no_module_lists_faults_by_name():
             named = {item.value for item in items if isinstance(item, ast.Constant)} & {*faults.names()}
             if len(named) > 1 and named & beyond_verbs:
                 listing.add(file.relative_to(engine).as_posix())
-    assert listing == {"recording/releases.py"}
+    assert listing == {"traits.py"}

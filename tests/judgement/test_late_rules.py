@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.judgement.late_rules import Rule, Timing, decide
+from chaosblink.judgement.late_rules import LateRule, Timing, decide
 
 MANUAL = {
     "within its bound, on any machine": (Timing("pass", "pass", no_idle_cpu=True), "pass"),
@@ -27,16 +27,16 @@ MANUAL = {
 def test_verdict(time, expected):
     rule, verdict = decide(time)
     assert verdict == expected.replace("too small", "not timed")
-    assert (rule is Rule.MACHINE_TOO_SMALL) == (expected == "too small")
+    assert (rule is LateRule.MACHINE_TOO_SMALL) == (expected == "too small")
 
 
 def test_every_rule_has_a_row():
-    assert {decide(time)[0] for time, _ in MANUAL.values()} == set(Rule)
+    assert {decide(time)[0] for time, _ in MANUAL.values()} == set(LateRule)
 
 
 def test_a_time_that_even_the_allowance_cannot_judge_is_not_broken():
-    assert decide(Timing("fail", with_allowance="not timed")) == (Rule.WITHIN_ALLOWANCE, "not timed")
+    assert decide(Timing("fail", with_allowance="not timed")) == (LateRule.WITHIN_ALLOWANCE, "not timed")
 
 
 def test_full_cores_excuse_only_lateness():
-    assert decide(Timing("fail", with_allowance="fail", no_idle_cpu=True)) == (Rule.BEYOND_ALLOWANCE, "fail")
+    assert decide(Timing("fail", with_allowance="fail", no_idle_cpu=True)) == (LateRule.BEYOND_ALLOWANCE, "fail")

@@ -11,9 +11,10 @@ import pytest
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.leaders import roles_by_store
-from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import judge
 from chaosblink.publish.outputs import publish
+from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold

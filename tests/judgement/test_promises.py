@@ -12,8 +12,9 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement import promises
-from chaosblink.judgement.promises import OWN, PromiseError, judged_by, keep, load, of_run
+from chaosblink.judgement.promises import PromiseError, judged_by, keep, load, of_run
 from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.recording.files import PROMISES
 from tests.support.synthetic_run import build
 
 RELEASED = yaml.safe_load((Path(__file__).parents[1] / "data/released_case_names.yaml").read_text())
@@ -123,7 +124,7 @@ def test_without_a_case_name_the_sentence_is_the_name_in_junit(run, tmp_path):
 
 @pytest.mark.usefixtures("run", "stricter")  # in this order
 def test_a_run_that_an_earlier_release_judged_keeps_those_bounds(run):
-    (run / OWN).unlink()
+    (run / PROMISES).unlink()
     keep(run)
     assert {promise.id: promise.bound for promise in of_run(run)}["redis-writes-back"] == 6000
     assert {verdict.verdict for verdict in read_verdicts(run)} == {"pass"}

@@ -14,7 +14,7 @@ from chaosblink.experiments.options import Options
 from chaosblink.history import Event, Operation
 from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.early_rounds import allowance
+from chaosblink.judgement.speed_before_fault import allowance
 from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.recorded_run import Run, RunExperiment

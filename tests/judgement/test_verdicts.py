@@ -14,7 +14,6 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import APPLICATIONS
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.verdicts import (
     Verdict,
@@ -23,6 +22,7 @@ from chaosblink.judgement.verdicts import (
     read_verdicts,
     write_verdicts,
 )
+from chaosblink.recording.files import APPLICATIONS
 from tests.support import synthetic_run
 from tests.support.recordings.gold import PROMISES, _finding, _lean
 from tests.support.recordings.gold import gold as gold

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.judgement.verdicts import judge
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.releases import RULES
+from chaosblink.recording.files import ADDED
+from chaosblink.recording.round_rules import CURRENT
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import BREAKAGES
@@ -53,7 +53,7 @@ def test_a_custom_experiment_must_keep_its_own_steady_state(journal: Any, word: 
     folder = tmp_path / "mine/round-01"
     folder.mkdir(parents=True)
     (tmp_path / "run.json").write_text(json.dumps({"records": ADDED}))
-    (folder / "round.json").write_text(json.dumps({"rules": RULES}))
+    (folder / "round.json").write_text(json.dumps({"rules": CURRENT}))
     if journal:
         (folder / "journal.json").write_text(json.dumps({"status": "completed"} | journal))
     [verdict] = [each for each in judge(tmp_path) if each.promise == "own-steady-state"]

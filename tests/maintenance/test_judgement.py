@@ -8,10 +8,10 @@ import pytest
 from chaosblink.experiments import watched_maintenance
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers import unseen as checkers_unseen
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.one_round import _finding
+from chaosblink.judgement.one_round import judge_promise
 from chaosblink.maintenance import sight
+from chaosblink.recording import unseen as checkers_unseen
 from chaosblink.report.rounds.maintenance import watched
 
 TENTH = 100_000_000
@@ -102,7 +102,9 @@ LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
 def judged(recorded, unseen, name, bound, **arguments):
     promise = replace(watched_maintenance._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
     excused = checkers_unseen.locked_out(recorded.operations, unseen)
-    return _finding(replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {})
+    return judge_promise(
+        replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {}
+    )
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [((), "pass"), ((199,), "fail"), (range(200), "unknown")])

@@ -11,7 +11,7 @@ from chaosblink.judgement import impact, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.releases import RULES
+from chaosblink.recording.round_rules import CURRENT
 from chaosblink.report.overview import summary
 from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold
@@ -22,7 +22,7 @@ from tests.support.synthetic_scenarios import POSTGRESQL, SECOND
 def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_path: Path, gold: Recording) -> None:
     pace = {"work_us": 4 * machine.REFERENCE_US}
     samples = [Event(gold.t0 + second * SECOND, MACHINE, pace) for second in range(-10, 60)]
-    late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": RULES})
+    late = replace(gold, events=[*gold.events, *samples], round=gold.round | {"rules": CURRENT})
     late.reads = [replace(read, ids=[*read.ids]) for read in gold.reads]
     BREAKAGES["slow"].spoil(late)
     synthetic_run.write(tmp_path, late)

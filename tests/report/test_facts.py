@@ -64,7 +64,7 @@ def test_rewording_every_checker_changes_no_diagnosis_and_nothing_that_is_compar
     rows, told, snapshot = judged(folder)
     check = Checker.check
     monkeypatch.setattr(Checker, "check", lambda *given, **named: replace(check(*given, **named), why="other words"))
-    monkeypatch.setattr(Fact, "_worded", lambda *_, **__: "other words")
+    monkeypatch.setattr(Fact, "worded", lambda *_, **__: "other words")
     reworded, told_again, snapshot_again = judged(folder)
     assert told.verdict != "KEPT"
     assert all(old["why"] != new["why"] for old, new in zip(rows, reworded, strict=True) if old["verdict"] == "fail")
@@ -194,26 +194,9 @@ def test_so_does_a_client_library_that_hangs_while_our_writers_go_on():
     assert not answers.writes([limit], rounds).remarks
 
 
-@pytest.mark.parametrize(
-    ("settings", "release"),
-    [
-        ({}, (0, 1)),
-        ({"machine_watched": True}, (0, 2)),
-        ({"machine_watched": True, "locust_rate": 0}, (0, 5)),
-        ({"locust_rate": 0, "rules": [0, 10]}, (0, 10)),
-    ],
-)
-def test_a_round_is_judged_by_the_rules_of_its_release(settings, release):
-    assert releases.applies(release, settings)
-    assert not releases.applies((0, release[1] + 1), settings)
-
-
 def test_the_sentences_of_earlier_releases_are_still_understood():
     first, second = releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
     assert (first["text"], first["needed_undo"], second["round"], second["needed_undo"]) == ("a; b", False, 3, True)
-    promise = {"reason": "vault.back_within. It counts from the kill.", "in_cluster": 9}
-    assert releases.omitted(promise) == {"on_hosts": 9, "bound_key": "vault.back_within"}
-    assert not releases.omitted(promise | {"on_hosts": None, "bound_key": None})
     assert releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
     assert releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
 

@@ -6,7 +6,8 @@ import json
 from pathlib import Path
 from xml.etree import ElementTree
 
-from chaosblink.history import APPLICATIONS, read_operations
+from chaosblink.history import read_operations
+from chaosblink.recording.files import APPLICATIONS
 from chaosblink.report.overview import summary
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call  # noqa: F401
 from tests.support.synthetic_run import build

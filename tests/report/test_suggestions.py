@@ -9,11 +9,11 @@ import yaml
 
 from chaosblink.history import FinalRead
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.verdicts import judge_experiment
 from chaosblink.recording import circumstances
+from chaosblink.recording.files import ADDED
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP

@@ -16,6 +16,7 @@ from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.recording import circumstances
+from chaosblink.recording.files import PROMISES
 from tests.support import synthetic_run
 from tests.support.synthetic_scenarios import SCENARIOS, SECOND
 
@@ -90,9 +91,7 @@ def never_improving_codes(tmp_path, machine, seed, harms, quick=False):
     sound = recorded(tmp_path / "sound", machine, seed, *harms[0])
     promises.store(tmp_path, LOOSER)
     codes = {
-        harm: dict(
-            exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / promises.OWN, quick)
-        )
+        harm: dict(exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / PROMISES, quick))
         for harm in harms
     }
     improved = [

@@ -96,7 +96,7 @@ def unmet(recording, tmp_path):
 
 def test_a_platform_that_is_unwell_gets_no_fault(recording, unmet):
     recording.goes_on(("ok", 6), ("fail", 1))
-    with pytest.raises(watch.Unwell, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"):
+    with pytest.raises(watch.FailedBaseline, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"):
         unmet()
 
 

@@ -273,7 +273,7 @@ def test_a_platform_that_is_unwell_gets_no_more_load(session: run.Session, monke
 
     def unwell(_target: Any, _folder: Path, chosen: Any, *_: Any) -> None:
         started.append(chosen.name)
-        raise run.Unwell("logins time out")
+        raise run.FailedBaseline("logins time out")
 
     monkeypatch.setattr(run, "run_rounds", unwell)
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])

@@ -8,8 +8,9 @@ from dataclasses import make_dataclass
 from pathlib import Path
 from types import SimpleNamespace
 
-from chaosblink.history import APPLICATIONS, FinalRead, Operation, write_lines
-from chaosblink.runs.streams import Span, Streams, share_out
+from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.recording.files import APPLICATIONS
+from chaosblink.runs.streams import RoundSpan, Streams, share_out
 from tests.support.fake_target import fake_target
 
 
@@ -18,7 +19,7 @@ def logins(folder: Path) -> list[int]:
     return [json.loads(line)["due"] for line in (folder / "history.jsonl").read_text().splitlines()]
 
 
-def shared(tmp_path: Path, spans: list[Span], operations: list[tuple[int, int]]) -> list[list[int]]:
+def shared(tmp_path: Path, spans: list[RoundSpan], operations: list[tuple[int, int]]) -> list[list[int]]:
     """What each round got of a stream of (due, end)."""
     streams = tmp_path / "streams"
     streams.mkdir()
@@ -31,14 +32,14 @@ def shared(tmp_path: Path, spans: list[Span], operations: list[tuple[int, int]])
 
 
 def test_the_calm_between_two_faults_belongs_to_both(tmp_path: Path) -> None:
-    spans = [Span(0, 100), Span(200, 400)]
+    spans = [RoundSpan(0, 100), RoundSpan(200, 400)]
     first, second = shared(tmp_path, spans, [(50, 60), (150, 160), (300, 310), (500, 510)])
     assert first == [50, 150, 300]
     assert second == [300, 500]
 
 
 def test_an_operation_cut_short_by_the_next_fault_belongs_only_to_that_round(tmp_path: Path) -> None:
-    first, second = shared(tmp_path, [Span(0, 100), Span(200, 400)], [(390, 410)])
+    first, second = shared(tmp_path, [RoundSpan(0, 100), RoundSpan(200, 400)], [(390, 410)])
     assert (first, second) == ([], [390])
 
 
@@ -51,7 +52,7 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
     monkeypatch.setattr("chaosblink.runs.streams.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)])
     monkeypatch.setattr("chaosblink.clients.stores.written_to", lambda _: [])
     clients = Streams(fake_target(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
-    clients.told = make_dataclass("Spec", ["paths", "instances"])([], [])
+    clients.spec = make_dataclass("Spec", ["paths", "instances"])([], [])
     (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)
 
     def write(name):
@@ -70,7 +71,7 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
 
 def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
     clients = Streams(SimpleNamespace(), tmp_path, SimpleNamespace(component="vault", name="kill"))
-    clients.told, times = SimpleNamespace(paths=[]), []
+    clients.spec, times = SimpleNamespace(paths=[]), []
     first, second = tmp_path / "round-1", tmp_path / "round-2"
 
     def log_in():

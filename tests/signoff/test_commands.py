@@ -15,11 +15,10 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.judgement.checkers import rounds
 from chaosblink.judgement.deciding import known
 from chaosblink.publish import signing
 from chaosblink.publish.outputs import publish
-from chaosblink.recording import circumstances
+from chaosblink.recording import circumstances, round_folder
 from chaosblink.report import highest_load
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
@@ -242,7 +241,7 @@ def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
     first = runs / "later" / EXPERIMENT / "round-01"
     for number in range(2, 6):
         shutil.copytree(first, first.with_name(f"round-0{number}"))
-    load, loaded, held = rounds.load, [], []
+    load, loaded, held = round_folder.load, [], []
 
     class Watched(list):
         """A list that can be weakly referenced."""
@@ -254,7 +253,7 @@ def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
         loaded.append(weakref.ref(recorded.final_reads))
         return recorded
 
-    monkeypatch.setattr(rounds, "load", watched)
+    monkeypatch.setattr(round_folder, "load", watched)
     publish(runs / "later")
     assert len(held) == 5, "verdicts and figures come from one reading"
     assert max(held) <= 1

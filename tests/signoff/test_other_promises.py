@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from chaosblink.judgement import promises
+from chaosblink.recording.files import PROMISES
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call  # noqa: F401
 from tests.support.signoff.runs import keys as keys
 from tests.support.signoff.runs import originals as originals
@@ -15,7 +16,7 @@ from tests.support.signoff.runs import runs as runs
 
 def only(run, promise, **changes):
     """Return a file with one of the run's promises."""
-    [entry] = [each for each in json.loads((run / promises.OWN).read_text())["promises"] if each["id"] == promise]
+    [entry] = [each for each in json.loads((run / PROMISES).read_text())["promises"] if each["id"] == promise]
     (file := run.with_name("other.yaml")).write_text(yaml.safe_dump({"promises": [entry | changes]}))
     return file
 

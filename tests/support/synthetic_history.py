@@ -8,6 +8,8 @@ from typing import Any
 
 from chaosblink.history import Event, FinalRead, Operation, Outcome
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording import traits
+from chaosblink.recording.round_rules import RoundRules
 from tests.support.synthetic_scenarios import MS, SECOND
 
 T0 = 100 * SECOND
@@ -54,7 +56,17 @@ def a_round(
     ordered = sorted([*events, bitten], key=lambda event: event.at)
     ends = range(T0 - SECOND, max([T0, *(op.end for op in operations)]) + 2 * SECOND, SECOND)
     load = [{"start": end - TOOK, "end": end, "step": "token", "ok": True} for end in ends]
-    return Round("made-up", 1, Path("round-01"), facts | settings, operations, ordered, list(reads), load=load)
+    return Round(
+        "made-up",
+        1,
+        Path("round-01"),
+        facts | settings,
+        operations,
+        traits.filled_in(ordered),
+        list(reads),
+        load=load,
+        rules=RoundRules.of(settings),
+    )
 
 
 def role(at_ms: float, instance: str, says: str, component: str = "postgresql") -> Event:

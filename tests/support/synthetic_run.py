@@ -9,17 +9,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from chaosblink.history import (
-    APPLICATIONS,
-    METRICS,
-    SESSIONS,
-    TRANSFERS,
-    Event,
-    FinalRead,
-    Operation,
-    Transfer,
-    write_lines,
-)
+from chaosblink.history import Event, FinalRead, Operation, Transfer, write_lines
+from chaosblink.recording.files import APPLICATIONS, METRICS, SESSIONS, TRANSFERS
 from tests.support.synthetic_breakage import BREAKAGES, Recording, break_folder
 from tests.support.synthetic_scenarios import (
     INSTANCES,

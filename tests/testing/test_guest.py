@@ -8,10 +8,10 @@ import pytest
 
 from chaosblink.experiments import resolver
 from chaosblink.experiments.options import Options
-from chaosblink.history import HOLD
 from chaosblink.injection.journal import awaited
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.platform_file import Parts
+from chaosblink.recording.files import HOLD
 from chaosblink.runs import for_pytest, hold
 
 CONFTEST = """

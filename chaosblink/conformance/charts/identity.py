@@ -19,7 +19,8 @@ from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
-from chaosblink.recording.recorded_run import CHART, IMAGES, RUN, WORDS
+from chaosblink.recording.files import RUN
+from chaosblink.recording.run_facts import CHART, IMAGES, WORDS
 from chaosblink.system import text_files
 from chaosblink.system.digests import slow_digest
 

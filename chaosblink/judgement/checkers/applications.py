@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Literal
 
-from chaosblink.history import APPLICATIONS, store_of
-from chaosblink.judgement.checkers.clients import Client, unused
+from chaosblink.history import store_of
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import judged, outage_of, worst
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.clients import Client, unused
+from chaosblink.recording.files import APPLICATIONS, TIMELINE
 
 
 @checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)

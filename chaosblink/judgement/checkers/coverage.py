@@ -2,30 +2,24 @@
 
 from __future__ import annotations
 
-import json
-import zlib
-from collections import deque
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby, pairwise
 from math import inf
-from pathlib import Path
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
-from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.sent_load import _without_people, shortfall
+from chaosblink.judgement.checkers.sent_load import missing_arrivals, shortfall
 from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, covered, joined
+from chaosblink.recording.clients import SPARSE_MS, Client
+from chaosblink.recording.round_folder import end_of
 
 LOGIN = "login"
 ISSUED_SHARE = 0.80
 """A prober must start this share of the operations that are due."""
-_NAMING = ("id", "at", "due", "start", "store", "instance")
-"""The keys that tell the lines of a recording apart."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +104,7 @@ def silent(recorded: Round, client: Client) -> str:
     return ""
 
 
-def _without_load(recorded: Round) -> Fact | str:
+def load_gap(recorded: Round) -> Fact | str:
     """Return why the round was not under its stated load until its end; empty if it was."""
     if recorded.load is None:  # rounds of early releases do not say whether the file must exist
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
@@ -119,23 +113,13 @@ def _without_load(recorded: Round) -> Fact | str:
         return "the load generator had no successful request before the fault, or none after it"
     if stopped := silent(recorded, recorded.clients[LOCUST]):
         return stopped
-    return Fact(What.TOO_LITTLE_LOAD, detail=why) if (why := shortfall(recorded)) else _without_people(recorded)
+    return Fact(What.TOO_LITTLE_LOAD, detail=why) if (why := shortfall(recorded)) else missing_arrivals(recorded)
 
 
-def _end_of(file: Path) -> tuple[int, int]:
-    """Return how many lines a recording has, and a checksum that names its last one; 0 for what cannot be read."""
-    count, checksum = 0, 0
-    with suppress(OSError, ValueError, AttributeError), file.open("rb") as lines:
-        [(count, line)] = deque(enumerate(lines, 1), maxlen=1)
-        last = json.loads(line)
-        checksum = zlib.crc32(json.dumps([last.get(key) for key in _NAMING]).encode())
-    return count, checksum
-
-
-def _cut_short(recorded: Round) -> Iterator[str]:
+def truncated_files(recorded: Round) -> Iterator[str]:
     """Yield a sentence for each recording that has lost its end since the round, as in a copy that broke off."""
     for name, (had, ended) in recorded.settings.get("ends", {}).items():
-        has, ends = _end_of(recorded.folder / name)
+        has, ends = end_of(recorded.folder / name)
         if has < had and ends != ended:
             yield f"{name} ends early, with {has} of {had} lines"
 
@@ -157,14 +141,13 @@ def stalls(recorded: Round) -> list[Span]:
 
 
 def disturbance(recorded: Round) -> str:
-    """Return a sentence on how late the clients were; empty if they were on time.
-
-    `disturbed_threshold` (ms) in round.json overrides LATE_TICK_MS.
-    """
-    return (late := _lateness(recorded)) and f"disturbed: {late}"
+    """Return `disturbed: ` and how late our clients were; empty if they were on time."""
+    late = lateness(recorded)
+    return f"disturbed: {late}" if late else ""
 
 
-def _lateness(recorded: Round) -> str:
+def lateness(recorded: Round) -> str:
+    """Return a clause on how late our clients were; empty if they were on time."""
     threshold = float(recorded.settings.get("disturbed_threshold") or LATE_TICK_MS)
     ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events if event.kind == "tick"]
     latest = max((late for at, late in ticks if at - late <= _watched_until(recorded)), default=0)

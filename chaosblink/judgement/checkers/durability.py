@@ -9,24 +9,13 @@ from itertools import pairwise
 from math import inf
 from typing import Final, Literal
 
-from chaosblink.history import (
-    DIRECT,
-    MAINTENANCE,
-    OWN_PATH,
-    PATIENT,
-    PLAIN,
-    Event,
-    FinalRead,
-    Operation,
-    kind_of,
-    store_of,
-)
+from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PLAIN, Event, FinalRead, Operation, kind_of, store_of
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.readiness import vanished
-from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
-from chaosblink.judgement.checkers.stock_writes import not_looked_for
-from chaosblink.recording.releases import STRICTER_EVIDENCE, applies
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT, TIMELINE
+from chaosblink.recording.stock_writes import not_looked_for
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
@@ -114,7 +103,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = _copies(recorded, judged)
+    found = copies_of(recorded, judged)
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
         why = "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)])
@@ -128,12 +117,12 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     if inferred := [read.instance for read in reads if read.inferred]:
         seen = f"{checked} acknowledged writes found on {len(found) - len(inferred)} of {len(found)} servers"
         weaker = f" for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
-        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *_caveats(recorded, judged))
+        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *caveats(recorded, judged))
     seen = f"{checked} acknowledged writes found on each of {len(found)} servers"
     if plain := sum(op.outcome == "ok" and store_of(op.path) in judged for op in recorded.written if is_plain(op)):
         lost = {operation for copy in found for operation in copy.lost_plain}
         seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
-    return Finding.of("pass", len(wrong), seen, *_caveats(recorded, judged))
+    return Finding.of("pass", len(wrong), seen, *caveats(recorded, judged))
 
 
 def _vanished(recorded: Round, stores: list[str]) -> Finding | None:
@@ -162,7 +151,7 @@ def _weaker(detail: str) -> Fact:
     return Fact(What.WEAKER_EVIDENCE, detail=detail)
 
 
-def _caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
+def caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
     """Yield why the evidence is weaker: victims that were not read, and writes that had no id."""
     reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
     if away := [read.instance for read in reads if read.instance in recorded.settings.get(NOT_BACK, ())]:
@@ -215,7 +204,8 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
     return copies
 
 
-def _copies(recorded: Round, stores: Iterable[str]) -> list[Copy]:
+def copies_of(recorded: Round, stores: Iterable[str]) -> list[Copy]:
+    """Return each server's copy of these stores, compared with all writes of the round."""
     written = recorded.written
     return [copy for store in stores for copy in durability(written, recorded.final_reads, store)]
 
@@ -267,7 +257,7 @@ def bounded_loss(
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = _copies(recorded, judged)
+    found = copies_of(recorded, judged)
     strange = any(copy.strange for copy in found)
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)
@@ -284,17 +274,16 @@ def bounded_loss(
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
         figure = None if strange or wrong_side else far  # the distance says nothing about these
         return Finding("fail", figure, f"{extent} (allowed: {bound:g} ms){kind}", facts=facts)
-    judges_total_loss = applies(STRICTER_EVIDENCE, recorded.settings)
-    if judges_total_loss and any(copy.lost and _is_total(recorded, copy) for copy in found):
+    if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in found):
         return Finding("fail", None, summary, facts=facts).plus(
             "even our first write is gone, so older data may be gone too"
         )
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    return Finding("pass", far, extent, facts=facts).plus(*_caveats(recorded, judged))
+    return Finding("pass", far, extent, facts=facts).plus(*caveats(recorded, judged))
 
 
-def _is_total(recorded: Round, copy: Copy) -> bool:
+def is_total_loss(recorded: Round, copy: Copy) -> bool:
     """Return whether a copy lost most of the writes from before the fault, back to the first."""
     writes = [op for op in recorded.written if op.writes and op.outcome == "ok" and store_of(op.path) == copy.store]
     earlier = sorted((op for op in writes if op.end < recorded.hit_at), key=lambda op: op.end) or writes

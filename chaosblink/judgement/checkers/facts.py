@@ -175,14 +175,15 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
     """The `detail` for readers, if it has times."""
 
     def __str__(self) -> str:
-        return self._worded(plain=False)
+        return self.worded(plain=False)
 
     def stored(self) -> dict[str, Any]:
         """Return its entry in verdicts.json, with the plain sentence as `text`."""
         fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED], plain_detail=""))
-        return {**fields, "what": self.what.name.lower(), "text": self._worded(plain=True)}
+        return {**fields, "what": self.what.name.lower(), "text": self.worded(plain=True)}
 
-    def _worded(self, plain: bool) -> str:
+    def worded(self, plain: bool) -> str:
+        """Return the fact as a sentence: the plain one for readers, or the exact one."""
         words = msgspec.structs.asdict(self) | {"fact": self}
         words |= {
             key: seconds(words[key]) if plain else f"{words[key] or 0:g} ms" for key in ("ms", "was_ms", "limit_ms")

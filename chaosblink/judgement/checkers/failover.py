@@ -12,7 +12,8 @@ from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers, roles_by_store
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import TIMELINE
 
 TURNED_AWAY_NS = 400_000_000
 """A role query that failed within this time was refused, not timed out. Used if a recording does not say which."""

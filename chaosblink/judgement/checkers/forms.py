@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from chaosblink.history import FORM_LOGINS, HistoryError, read_operations
+from chaosblink.history import HistoryError, read_operations
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.logins import _codes
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.logins import error_codes
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import FORM_LOGINS, TIMELINE
 
 
 @checks(FORM_LOGINS, TIMELINE, T0, timing=True, sampled=False)
@@ -23,7 +24,7 @@ def form_logins(recorded: Round, bound: float) -> Finding:
     if not logins or not logins[0].end <= t0 < logins[-1].start:
         return unknown("logins through the forms were not recorded both before and after the fault")
     failed = [op for op in logins if op.outcome != "ok"]
-    told = Fact(What.FORM_LOGINS, count=len(failed), of=len(logins), errors=_codes(failed))
+    told = Fact(What.FORM_LOGINS, count=len(failed), of=len(logins), errors=error_codes(failed))
     if not any(op.outcome == "ok" and op.end <= t0 for op in logins):
         return Finding.of("fail", None, Fact(What.FORMS_DOWN_BEFORE), told)
     if logins[-1].outcome != "ok":

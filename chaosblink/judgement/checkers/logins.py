@@ -7,12 +7,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaosblink.history import LOCUST, Operation, store_of
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import NAMED, Errors, Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of, worst
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.clients import Client
+from chaosblink.recording.files import HISTORY, TIMELINE
 
 PATH = "login"
 LONGEST_DOUBT_NS = 200_000_000
@@ -42,7 +43,7 @@ def check(recorded: Round, bound: float) -> Finding:
 def _served(recorded: Round, client: Client, bound: float) -> Finding:
     found, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
     if len(found.failed) > bound:
-        count, errors = len(found.failed), _codes(found.failed)
+        count, errors = len(found.failed), error_codes(found.failed)
         fact = Fact(What.LOGINS_FAILED, [client.title], count=count, of=found.attempted, errors=errors, detail=what)
         return Finding.of("fail", count, fact)
     if thin := too_thin(recorded, client.path, recorded.hit_at):
@@ -93,7 +94,7 @@ def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     if failed > bound:
         counts = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in found if each.failed)
         operations = (op for path in paths for op in recorded.users_of(path)[0].operations if op.start > t0)
-        fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=_codes(operations), detail=counts)
+        fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=error_codes(operations), detail=counts)
         return Finding.of("fail", failed, fact)
     thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
     if thin:
@@ -112,6 +113,7 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     return steady(recorded, bound, paths)
 
 
-def _codes(operations: Iterable[Operation]) -> list[Errors]:
+def error_codes(operations: Iterable[Operation]) -> list[Errors]:
+    """Count the bad operations by their reason, the commonest first."""
     codes = Counter(op.reason or op.outcome for op in operations if op.outcome != "ok")
     return [Errors(count, code) for code, count in codes.most_common(NAMED)]

@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from chaosblink.history import APPLICATIONS, MAINTENANCE, PATIENT, store_of
+from chaosblink.history import MAINTENANCE, store_of
 from chaosblink.judgement.checkers import outage
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
 from chaosblink.judgement.checkers.windows import Span, joined
+from chaosblink.recording.clients import Client
+from chaosblink.recording.files import APPLICATIONS, HISTORY, PATIENT, TIMELINE
 
 OUTPUT = "output: "
 """The beginning of a mark that holds a line of the user's command."""

@@ -9,11 +9,10 @@ from functools import partial
 from itertools import pairwise
 
 from chaosblink.history import Operation
-from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, errors_of
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
 from chaosblink.judgement.checkers.windows import (
     SHORTEST_NS,
@@ -23,6 +22,8 @@ from chaosblink.judgement.checkers.windows import (
     joined,
     overlap,
 )
+from chaosblink.recording.clients import TOO_SLOW, Client
+from chaosblink.recording.files import HISTORY, TIMELINE
 
 RETRY_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
@@ -160,7 +161,7 @@ def _with_service(found: Outage, after: list[Operation], away: list[Span], t0: i
 
 def outage_of(client: Client, t0: int) -> Outage:
     """Measure the outage of any client after `t0` (ns). Every checker and the report get the same result."""
-    known: dict[int, Outage] = client._outages
+    known: dict[int, Outage] = client.outages
     if t0 not in known:
         known[t0] = outage(client.operations, t0, client.path) if client.is_prober else _of_waiting(client, t0)
     return known[t0]

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 
-from chaosblink.history import ARRIVALS, Arrival
+from chaosblink.history import Arrival
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import HISTORY, LOAD, T0, TIMELINE, Round
-from chaosblink.judgement.checkers.sent_load import _without_people
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.judgement.checkers.sent_load import missing_arrivals
 from chaosblink.judgement.checkers.windows import Span, joined
+from chaosblink.recording.files import ARRIVALS, HISTORY, LOAD, TIMELINE
 
-_FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
+FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
 
 
 @checks(ARRIVALS, HISTORY, LOAD, TIMELINE, T0, sampled=False)
@@ -23,11 +24,11 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
     A person gives up within seconds, so counting those would overrule the promise that says how long it may last.
     """
     arrived = [each for each in recorded.arrivals if each.end > recorded.hit_at and each.outcome != "behind"]
-    out = [each for each in arrived if each.outcome in _FATES]
+    out = [each for each in arrived if each.outcome in FATES]
     early = _before_the_fault(recorded)
-    counted = early + (_beside(_down(recorded), out) if out and not in_outage else out)
+    counted = early + (_beside(login_outages(recorded), out) if out and not in_outage else out)
     if len(counted) > bound:
-        fates = Counter(_FATES[each.outcome] for each in counted)
+        fates = Counter(FATES[each.outcome] for each in counted)
         detail = ("" if in_outage else " while logins were up") + ": "
         detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
         detail += f" ({len(early)} before the fault)" if early else ""
@@ -35,14 +36,14 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
         return Finding.of("fail", len(counted), fact)
     if not any(each.outcome == "in" for each in arrived):
         return unknown("no arriving person was seen to get in after the fault")
-    if incomplete := _without_people(recorded):
+    if incomplete := missing_arrivals(recorded):
         return unknown(incomplete)
     in_outages = len(out) + len(early) - len(counted)
     excused = f"; {in_outages} came while logins were down" if in_outages else ""
     return Finding("pass", len(counted), f"{len(arrived) - len(out)} of {len(arrived)} people got in{excused}")
 
 
-def _down(recorded: Round) -> list[Span]:
+def login_outages(recorded: Round) -> list[Span]:
     """Return when logins were down after the fault, for the login prober or for Locust (ns)."""
     t0, spans = recorded.hit_at, list[tuple[float, float]]()
     for each in (outage_of(client, t0) for client in recorded.users_of(LOGIN)):
@@ -55,7 +56,7 @@ def _before_the_fault(recorded: Round) -> list[Arrival]:
 
     Failed logins at that time have their own promises, or belong to the previous round.
     """
-    out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in _FATES]
+    out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in FATES]
     clients = [each.operations for each in recorded.users_of(LOGIN) if each.operations] if out else []
     began = max((operations[0].start for operations in clients), default=0)
     failing = joined((op.start, op.end) for operations in clients for op in operations if op.outcome != "ok")

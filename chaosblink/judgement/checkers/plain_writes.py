@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from functools import partial
 
-from chaosblink.history import PATIENT, STOCK_READS, Operation, store_of
+from chaosblink.history import Operation, store_of
 from chaosblink.judgement.checkers.durability import durability, is_plain, unread
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT, STOCK_READS, TIMELINE
 
 
 @checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, STOCK_READS, T0, wrong_data="lost plain writes")

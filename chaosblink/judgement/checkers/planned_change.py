@@ -12,9 +12,11 @@ from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load, superseded
+from chaosblink.judgement.checkers.rounds import T0, Round, superseded
 from chaosblink.judgement.checkers.windows import overlap
 from chaosblink.judgement.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
+from chaosblink.recording.files import HISTORY, TIMELINE
+from chaosblink.recording.round_folder import load
 
 CHEAP_MS = 1500.0
 """A planned change that takes at most this long passes, however quick the crash is."""
@@ -91,5 +93,5 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
         late_clients=bool(disturbance(recorded)),
         starved=starved(recorded, spans),
         full_before=full_before(recorded),
-        outline=Round(recorded.experiment, recorded.number, folder, recorded.settings),
+        outline=recorded.outline(),
     )

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from chaosblink.history import Event
-from chaosblink.judgement.checkers.coverage import _cut_short, _without_load, coverage, too_thin
+from chaosblink.judgement.checkers.coverage import coverage, load_gap, too_thin, truncated_files
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.facts import Fact, What, names, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
-from chaosblink.recording.releases import OWN_ACTIONS, applies
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import HISTORY, JOURNAL, TIMELINE
 
 
 @checks(TIMELINE, kind=Kind.PROOF)
@@ -67,7 +67,7 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     if journal["status"] != "completed":
         failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
         return unknown(f"the experiment was {journal['status']}" + (f"; failed: {names(failed)}" if failed else ""))
-    if applies(OWN_ACTIONS, recorded.settings) and (failed := [*filter(None, map(_failure, journal.get("run", ())))]):
+    if recorded.rules.own_actions_must_succeed and (failed := [*filter(None, map(_failure, journal.get("run", ())))]):
         return unknown(f"the experiment did not run as written: {names(failed)}")
     if states.get("before") and not (states.get("after") or states.get("during")):
         return unknown("the steady state was not probed again after the fault")
@@ -169,9 +169,9 @@ def recording(recorded: Round, bound: float) -> Finding:
         return unknown("round.json names no path of the component under fault")
     recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).recovered_at for path in paths}
     thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
-    if unloaded := _without_load(recorded):
+    if unloaded := load_gap(recorded):
         thin.append(unloaded)
-    thin += _cut_short(recorded)
+    thin += truncated_files(recorded)
     shares = [coverage(recorded, path, recovered[path]).issued_share for path in paths]
     missing = round(100 * (1 - min(shares)), 1)
     if thin or missing > bound:

@@ -1,97 +1,123 @@
-"""Compares the conformance rules and the stores' sizes before a fault with those after it."""
+"""Checks that a fault leaves the servers as ready for the next one as they were, and that their data is still there.
+
+A round reads the servers twice: before its fault, and once service is back (`recording.readiness`). Each reading has:
+
+- the status of every conformance rule, such as "a standby can be promoted". `rules_still_hold` compares these.
+- the size of every store. `vanished` compares these, because the final reads cover only our own writes.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-
-import msgspec
+from typing import NamedTuple
 
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
-from chaosblink.judgement.checkers.rounds import READINESS, T0, Round
-from chaosblink.judgement.size import Size
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import READINESS
+from chaosblink.recording.readiness import Readiness, Size
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
 
 CHECKER = "rules_still_hold"
+"""The name by which promises refer to the checker below."""
+_FEWEST_KEYS = 100
+"""Below this many keys, ordinary use may halve a store."""
 
 
-@dataclass(frozen=True, slots=True)
-class Reading:
-    """What the servers said at one moment. A store's size is None if its leader did not tell it."""
+@checks(READINESS, T0, sampled=False)
+def rules_still_hold(recorded: Round, bound: float) -> Finding:
+    """Check that the fault has broken at most `bound` conformance rules."""
+    readiness = recorded.readiness
+    if readiness is None:
+        return unknown(f"{READINESS} is missing or damaged")
 
-    rules: list[RuleResult] = field(default_factory=list)
-    sizes: dict[str, Size | None] = field(default_factory=dict)
+    broken = broken_rules(readiness)
+    if len(broken) > bound:
+        facts = (Fact(What.RULE_BROKEN, ids=[result.rule], detail=result.line()) for result in broken)
+        return Finding.of("fail", len(broken), *facts)
+    if doubts := rules_in_doubt(readiness):
+        return unknown("; ".join(f"{result.rule} could not be checked both times: {result.why}" for result in doubts))
+    if readiness.unsettled:
+        return Finding("not run", None, f"{names(readiness.unsettled)} did not become redundant again")
 
-
-@dataclass(frozen=True, slots=True)
-class Readiness:
-    """The content of a round's readiness.json."""
-
-    before: Reading = field(default_factory=Reading)
-    after: Reading = field(default_factory=Reading)
-    unsettled: list[str] = field(default_factory=list)
-    """The components that never became redundant again. Another promise reports that, so their rules are not judged."""
-    deletes_data: bool = False
-    """The user has said that data is deleted on purpose."""
-
-    def broken(self) -> list[RuleResult]:
-        """Return the rules that held before, and fail now."""
-        return [now for was, now in self._pairs() if (was, now.status) == (PASS, FAIL)]
-
-    def in_doubt(self) -> list[RuleResult]:
-        """Return the rules that the fault may have broken, because one of the two readings is missing.
-
-        A setting that is not understood is no missing reading. It may be named only now that its server is a standby.
-        """
-        return [
-            now
-            for was, now in self._pairs()
-            if (was == PASS and now.status not in (PASS, FAIL)) or (was, now.status) == (UNKNOWN, FAIL)
-            if not (now.status == NOT_CHECKED and now.not_understood)
-        ]
-
-    def _pairs(self) -> list[tuple[str, RuleResult]]:
-        """Return each rule's earlier status with its result. A rule that did not apply before had no objection."""
-        earlier = {each.rule: each.status for each in self.before.rules}
-        judged = [now for now in self.after.rules if now.component not in self.unsettled]
-        return [(earlier.get(now.rule, PASS), now) for now in judged if now.rule in earlier or now.status == FAIL]
+    holding = [result for result in readiness.after.rules if result.status == PASS]
+    if holding:
+        why = f"{len(holding)} of {len(readiness.after.rules)} rules hold after the fault"
+        return Finding("pass", len(broken), why)
+    if any(result.status in (PASS, UNKNOWN) for result in readiness.before.rules):
+        return unknown("no rule could be read")
+    return Finding("not run", None, "no conformance rule held before the fault")
 
 
-def of(recorded: Round) -> Readiness | None:
-    """Return what a round has recorded; None if that is missing or damaged."""
-    try:
-        return msgspec.convert(recorded.settings.get("readiness") or None, Readiness)
-    except msgspec.ValidationError:
-        return None
+def broken_rules(readiness: Readiness) -> list[RuleResult]:
+    """Return the rules that held before the fault, and fail after it."""
+    return [after for before, after in _compared(readiness) if before == PASS and after.status == FAIL]
+
+
+def rules_in_doubt(readiness: Readiness) -> list[RuleResult]:
+    """Return the rules that the fault may have broken, but for which one of the two readings has no answer."""
+    return [after for before, after in _compared(readiness) if _lacks_an_answer(before, after)]
+
+
+def _lacks_an_answer(status_before: str, after: RuleResult) -> bool:
+    if after.status == FAIL:
+        return status_before == UNKNOWN
+    if after.status == NOT_CHECKED and after.not_understood:
+        return False  # the server did answer, with a setting that matters only now that it is a standby
+    return status_before == PASS and after.status != PASS
+
+
+class _Comparison(NamedTuple):
+    """One rule in both readings."""
+
+    status_before: str
+    after: RuleResult
+
+
+def _compared(readiness: Readiness) -> list[_Comparison]:
+    """Pair each rule's result after the fault with its status before it."""
+    before = {result.rule: result.status for result in readiness.before.rules}
+    comparisons = []
+    for after in readiness.after.rules:
+        if after.component in readiness.unsettled:
+            continue  # the promise about redundancy already reports this component
+        if after.rule in before:
+            comparisons.append(_Comparison(before[after.rule], after))
+        elif after.status == FAIL:  # the rule did not apply before, so the failure is new
+            comparisons.append(_Comparison(PASS, after))
+    return comparisons
 
 
 def vanished(recorded: Round, *, beyond_turnover: bool = False) -> dict[str, str]:
     """Return a clause for each store that has lost most of its data in a round, unless that was on purpose.
 
-    Without a lost write as further evidence, only a loss `beyond_turnover` breaks a promise.
+    A store's turnover is the data that ordinary use may remove, such as caches and queues. With `beyond_turnover`, a
+    store counts only if it has also lost most of its other data. That alone is enough to break a promise.
     """
-    found, is_gone = of(recorded) or Readiness(), Size.has_vanished if beyond_turnover else Size.is_mostly_gone
-    return {
-        store: f"{store} had {was} before, and only {now} afterwards"
-        for store, was in found.before.sizes.items()
-        if was and (now := found.after.sizes.get(store)) and is_gone(was, now) and not found.deletes_data
-    }
+    readiness = recorded.readiness
+    if readiness is None or readiness.deletes_data:
+        return {}
+    has_lost_most = has_vanished if beyond_turnover else is_mostly_gone
+    clauses = {}
+    for store, before in readiness.before.sizes.items():
+        after = readiness.after.sizes.get(store)
+        if before and after and has_lost_most(before, after):
+            clauses[store] = f"{store} had {before} before, and only {after} afterwards"
+    return clauses
 
 
-@checks(READINESS, T0, sampled=False)
-def rules_still_hold(recorded: Round, bound: float) -> Finding:
-    """Check that at most `bound` rules held before the fault, and fail once the servers have settled."""
-    if (found := of(recorded)) is None:
-        return unknown(f"{READINESS} is missing or damaged")
-    if len(broken := found.broken()) > bound:
-        facts = (Fact(What.RULE_BROKEN, ids=[each.rule], detail=each.line()) for each in broken)
-        return Finding.of("fail", len(broken), *facts)
-    if doubts := found.in_doubt():
-        return unknown("; ".join(f"{each.rule} could not be checked both times: {each.why}" for each in doubts))
-    if found.unsettled:
-        return Finding("not run", None, f"{names(found.unsettled)} did not become redundant again")
-    if held := sum(each.status == PASS for each in found.after.rules):
-        return Finding("pass", len(broken), f"{held} of {len(found.after.rules)} rules hold after the fault")
-    if any(each.status in (PASS, UNKNOWN) for each in found.before.rules):
-        return unknown("no rule could be read")
-    return Finding("not run", None, "no conformance rule held before the fault")
+def is_mostly_gone(before: Size, after: Size) -> bool:
+    """Return whether less than half is left. Statistics cannot tell a smaller loss from ordinary deletions."""
+    if before.keys is None or after.keys is None:
+        return 2 * after.bytes < before.bytes
+    lasting_keys = before.keys - before.expiring
+    return lasting_keys >= _FEWEST_KEYS and 2 * after.keys < lasting_keys
+
+
+def has_vanished(before: Size, after: Size) -> bool:
+    """Return whether less than half is left even of the data that ordinary use keeps.
+
+    Only the turnover before the fault counts, because a new leader has other statistics.
+    """
+    if before.keys is None:
+        return is_mostly_gone(Size(before.bytes - before.turnover), after)
+    return is_mostly_gone(Size(before.bytes, before.keys, expiring=max(before.expiring, before.turnover)), after)

@@ -12,9 +12,9 @@ from itertools import dropwhile, takewhile
 from typing import Final
 
 from chaosblink.history import OWN_PATH, Operation
-from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, covered, joined
+from chaosblink.recording.clients import TOO_SLOW, Client
 
 IN_DOUBT_SINCE: Final = "in_doubt_since"
 """In round.json, if the run watched for as long as it may: from when (ns) failures count as relapses."""

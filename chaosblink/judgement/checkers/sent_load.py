@@ -7,9 +7,10 @@ from itertools import pairwise
 from statistics import median
 from typing import Final
 
-from chaosblink.history import ARRIVALS, LOCUST
+from chaosblink.history import LOCUST
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
+from chaosblink.recording.files import ARRIVALS
 
 LOCUST_RATE: Final = "locust_rate"
 LEAST_SHARE = 0.8
@@ -35,7 +36,7 @@ def shortfall(recorded: Round) -> str:
     )
 
 
-def _without_people(recorded: Round) -> str:
+def missing_arrivals(recorded: Round) -> str:
     """Say for how long Locust's requests were recorded but not its people; nothing if a visit explains that time."""
     if not recorded.arrivals or LOCUST not in recorded.clients:
         return ""

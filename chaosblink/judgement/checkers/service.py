@@ -7,15 +7,16 @@ from dataclasses import dataclass, replace
 from itertools import dropwhile
 from statistics import median
 
-from chaosblink.history import APPLICATIONS, Operation
+from chaosblink.history import Operation
 from chaosblink.judgement.checkers import relapses
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import Fact, What, errors_of, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import described, outage_of
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window
+from chaosblink.recording.clients import Client
+from chaosblink.recording.files import APPLICATIONS, HISTORY, TIMELINE
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +48,12 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
     rare = {path: Fact(What.RELAPSES, [path], detail=said) for path, said in still_failing(recorded).items()}
-    found = (_down_before(one, begun) or _abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
+    found = (down_before(one, begun) or abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
     worse = [each for each in found if each]
     if len(worse) > bound:
         return replace(Finding.of("fail", len(worse), *worse), why=names([*map(str, worse)]))
-    unwell_before = [why for each in clients if (why := unwell(until(each, begun)))]
-    if unwell_before:
-        return unknown(f"before the fault, {names(unwell_before)}")
+    if failed_baseline := [str(fact) for client in clients if (fact := failing(until(client, begun)))]:
+        return unknown(f"before the fault, {names(failed_baseline)}")
     if thin := [why for each in clients if (why := _too_short(recorded, each, begun))]:
         return unknown(names(thin))
     return Finding("pass", len(worse), f"{len(clients)} clients were served as well as before the fault")
@@ -93,7 +93,8 @@ def _too_short(recorded: Round, client: Client, begun: int) -> str:
     return ""
 
 
-def _down_before(client: Client, begun: int) -> Fact | None:
+def down_before(client: Client, begun: int) -> Fact | None:
+    """Return for how long a client was without service before `begun` (ns); None if it was at most 3 s."""
     before = until(client, begun)
     if sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
         return None
@@ -102,33 +103,25 @@ def _down_before(client: Client, begun: int) -> Fact | None:
     return fact if ms > milliseconds(SHORTEST_NS) else None
 
 
-def unwell(client: Client, strays: int = STRAYS) -> str:
-    """Return what is wrong in a client's last window; empty if at most `strays` operations were bad."""
-    return str(_unwell(client, strays) or "")
-
-
-def _unwell(client: Client, strays: int = STRAYS) -> Fact | None:
+def failing(client: Client, strays: int = STRAYS) -> Fact | None:
+    """Return the errors in a client's last window; None if at most `strays` operations were bad."""
     window = last_window(client.operations)
     if (bad := sum(op.outcome != "ok" for op in window)) <= strays:
         return None
     return Fact(What.FAILING, [client.title], count=bad, of=len(window), errors=errors_of(window))
 
 
-def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> str:
-    """Return how a client's final service is worse than it was before `begun` (ns); empty if it is not.
+def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fact | None:
+    """Return how a client's final service is worse than it was before `begun` (ns); None if it is not.
 
     Operations before `calm` belong to the outage. With a `margin` below 1, only that share of each tolerance applies.
     """
-    return str(_abnormal(client, begun, calm, margin) or "")
-
-
-def _abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fact | None:
-    if found := _unwell(client):
+    if found := failing(client):
         return found
     before, window = until(client, begun), last_window(client.operations)
     earlier = before.by_request() if client.pause_ms else {"": last_window(before.operations)}
     for request, operations in client.by_request().items():
-        later = _latest(operations, window[0].start, calm)
+        later = latest_operations(operations, window[0].start, calm)
         if len(later) > STRAYS and all(op.outcome != "ok" for op in later):
             return Fact(What.FAILED_TO_THE_END, [described(client, request)], errors=errors_of(later))
         if found := _slower(described(client, request), earlier.get(request, ()), later, margin):
@@ -136,7 +129,7 @@ def _abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fac
     return None
 
 
-def _latest(operations: Sequence[Operation], since: int, calm: int) -> list[Operation]:
+def latest_operations(operations: Sequence[Operation], since: int, calm: int) -> list[Operation]:
     """Return the operations from `since` (ns) on or, if they are rare, the last ones after `calm`."""
     later = [op for op in operations if op.start >= since]
     return later if len(later) >= RECENT else [op for op in operations[-RECENT:] if op.start > calm]
@@ -145,7 +138,7 @@ def _latest(operations: Sequence[Operation], since: int, calm: int) -> list[Oper
 def _slower(name: str, earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> Fact | None:
     before, after = _latencies(earlier), _latencies(later)
     for tolerance in (each for each in TOLERANCES if before and len(after) >= each.fewest):
-        was, now = _quantile(before, tolerance.quantile), _quantile(after, tolerance.quantile)
+        was, now = quantile(before, tolerance.quantile), quantile(after, tolerance.quantile)
         allowed = was + margin * ((tolerance.factor - 1) * was + tolerance.plus_ms)
         if now > allowed:
             return Fact(What.STAYED_SLOW, [name], ms=now, was_ms=was, limit_ms=round(allowed), detail=tolerance.name)
@@ -156,7 +149,7 @@ def _latencies(operations: Iterable[Operation]) -> list[float]:
     return sorted(milliseconds(op.end - op.start) for op in operations if op.outcome == "ok")
 
 
-def _quantile(ordered: Sequence[float], share: float) -> float:
+def quantile(ordered: Sequence[float], share: float) -> float:
     """Return the measured value at or below this quantile, so that one outlier among few does not decide."""
     return ordered[int(share * (len(ordered) - 1))]
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from chaosblink.history import SESSIONS
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import SESSIONS
 
 OWN_RULE = "the provider's own rule: "
 """The prefix of the reason for a session that would have ended even without the fault."""

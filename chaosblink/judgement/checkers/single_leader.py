@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations, groupby
 
-from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of, store_of
+from chaosblink.history import PATIENT_KINDS, Operation, kind_of, store_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
 from chaosblink.judgement.checkers.facts import NAMED, Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import HISTORY, PATIENT, TIMELINE
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,14 +27,15 @@ class Overlap:
     """True if `new` acknowledged again afterwards, so the lead did not simply return to `old`."""
 
     @property
-    def _fact(self) -> Fact:
+    def fact(self) -> Fact:
+        """The overlap as fields."""
         after = milliseconds(self.late[-1].start - self.first.end)
         return Fact(What.TWO_LEADERS, server=self.old, other=self.new, count=len(self.late), ms=after)
 
     def __str__(self) -> str:
         again = "again later (two leaders at once, or repeated elections)"
         kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
-        return f"{self._fact}, {kind}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
+        return f"{self.fact}, {kind}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
 @checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders", needs_servers=True)
@@ -58,7 +60,7 @@ def one_at_a_time(recorded: Round, group: Peers, bound: float, may_return: bool)
     found = _overlaps(group.terms, may_return)
     late = len({op for overlap in found for op in overlap.late})
     if late > bound:
-        return Finding("fail", late, "; ".join(map(str, found[:NAMED])), facts=[each._fact for each in found[:NAMED]])
+        return Finding("fail", late, "; ".join(map(str, found[:NAMED])), facts=[each.fact for each in found[:NAMED]])
     if gap := next(_gaps(recorded, group), ""):
         return unknown(gap)
     leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from chaosblink.history import APPLICATIONS, HOLD, STILL_AWAY
+from chaosblink.history import STILL_AWAY
 from chaosblink.judgement.checkers import proof, service, unaided
-from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import Fact, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import FEWEST
+from chaosblink.recording.clients import Client
+from chaosblink.recording.files import APPLICATIONS, HISTORY, HOLD, TIMELINE
 
 
 @checks(HISTORY, APPLICATIONS, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
@@ -50,14 +51,14 @@ def _gaps(recorded: Round) -> Iterator[str]:
     if not recorded.clients:
         yield "no client was recorded"
     for client in recorded.clients.values():
-        if why := service.unwell(service.until(client, service.fault_begun(recorded))):
+        if why := service.failing(service.until(client, service.fault_begun(recorded))):
             yield f"before the fault, {why}"
 
 
 def _failing(client: Client) -> Fact | None:
     """Return why a client still fails now and then, as it does if a load balancer keeps trying a dead server."""
-    return service._unwell(client) if any(op.outcome != "ok" for op in client.operations[-FEWEST:]) else None
+    return service.failing(client) if any(op.outcome != "ok" for op in client.operations[-FEWEST:]) else None
 
 
 def _doubt(recorded: Round, client: Client) -> str:
-    return service.unwell(client) or too_thin(recorded, client.path, recorded.hit_at)
+    return str(service.failing(client) or too_thin(recorded, client.path, recorded.hit_at))

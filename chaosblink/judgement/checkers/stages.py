@@ -5,7 +5,8 @@ from __future__ import annotations
 from chaosblink.history import STAGE, Event
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import TIMELINE
 
 
 @checks(TIMELINE, T0, timing=True)

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from chaosblink.history import PATIENT, store_of
+from chaosblink.history import store_of
 from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
@@ -16,9 +16,10 @@ from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import worst
 from chaosblink.judgement.checkers.plain_writes import distance_ms
 from chaosblink.judgement.checkers.proof import proven
-from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
 from chaosblink.judgement.checkers.windows import by_outcome
+from chaosblink.recording.files import FINAL_READS, HISTORY, PATIENT, TIMELINE
 
 IN_A_ROW = 10
 """Consecutive successful logins (two seconds' worth) after which logins count as back between two waves."""
@@ -80,7 +81,7 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
     """
     found = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
     judged = recorded.stores(stores)
-    gone = {each for copy in durability._copies(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
+    gone = {each for copy in durability.copies_of(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
     if found.verdict == "fail" or not gone:
         return found
     if confirmed := sum(op.id in gone and not durability.is_plain(op) for op in recorded.patient):
@@ -94,7 +95,7 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
     if found.verdict != "pass":
         return found
     lost = Fact(What.PLAIN_LOST, count=len(gone), of=len(writes), ms=far)
-    return Finding.of("pass", far, lost, *durability._caveats(recorded, judged))
+    return Finding.of("pass", far, lost, *durability.caveats(recorded, judged))
 
 
 def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Finding:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from math import inf
 
-from chaosblink.history import TRANSFERS, Operation, Transfer, store_of
+from chaosblink.history import Operation, Transfer, store_of
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import HISTORY, TIMELINE, TRANSFERS
 
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")

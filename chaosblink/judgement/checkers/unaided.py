@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from chaosblink.history import HOLD, Operation
-from chaosblink.judgement.checkers.clients import Client
+from chaosblink.history import Operation
 from chaosblink.judgement.checkers.facts import NEVER, ONLY_AFTER_UNDO, Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import LONGEST_NS
+from chaosblink.recording.clients import Client
+from chaosblink.recording.files import HISTORY, HOLD, TIMELINE
 
 INTERVALS = 3
 """A sparse prober is without service if this many operations in a row were bad."""

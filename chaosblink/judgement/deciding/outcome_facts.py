@@ -17,10 +17,11 @@ from chaosblink.judgement.deciding.outcome_rules import Case, RunFailure
 from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, key, word_of
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED, STOPPED
-from chaosblink.recording import circumstances
+from chaosblink.recording import circumstances, stored_promises
 from chaosblink.recording.circumstances import ENDS, Circumstances, Failure
 from chaosblink.recording.own_tests import TESTS
-from chaosblink.recording.recorded_run import ASKED_FOR, Run, read_run
+from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.recording.run_facts import ASKED_FOR
 from chaosblink.report.verdict_view import Row, _follows_promises, read_rows
 from chaosblink.system import text_files
 
@@ -104,7 +105,7 @@ def read(folder: Path, verdicts: list[Row] | None = None) -> Facts:
         stored=stored,
         promises={promise.id: promise for promise in used},
         checkers=checkers,
-        other_promises=promises.asked_from(folder),
+        other_promises=stored_promises.asked_from(folder),
         overruled=overruled,
         entries=entries,
         known=known_failures.match([*verdicts, *overruled], entries, checkers),

@@ -9,19 +9,19 @@ from typing import Any, NamedTuple
 
 from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, Operation, store_of
 from chaosblink.judgement.checkers import maintenance
-from chaosblink.judgement.checkers.clients import gathered
-from chaosblink.judgement.checkers.coverage import _lateness
+from chaosblink.judgement.checkers.coverage import lateness
 from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, durability
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
-from chaosblink.judgement.checkers.rounds import LOAD, Round
-from chaosblink.judgement.checkers.stock_writes import not_looked_for
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import LockedOut, Served, locked_out, people, served
 from chaosblink.judgement.impact.stages import Blame, blame, has_leader
 from chaosblink.judgement.machine import Machine, measured
-from chaosblink.recording.recorded_run import read_object
+from chaosblink.recording.clients import gathered
+from chaosblink.recording.files import LOAD, read_object
+from chaosblink.recording.stock_writes import not_looked_for
 
 KindsOfWrites = Callable[[Round], tuple[dict[str, Tally], bool]]
 """A product's `Server.kinds_of_writes`."""
@@ -146,7 +146,7 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
         logins=None,
         redundant_ms=float(redundant_ms) if isinstance(redundant_ms, int | float) else None,
         errors=[(*kind, count) for kind, count in errors.most_common()],
-        disturbed=_lateness(recorded),
+        disturbed=lateness(recorded),
         residue=[str(one) for one in recorded.settings.get("residue") or []],
         kinds_of_writes=kinds_of_writes,
         only_confirmed=only_confirmed,

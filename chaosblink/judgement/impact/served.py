@@ -6,17 +6,17 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from chaosblink.history import LOCUST, OWN_LOAD, Arrival
-from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
-from chaosblink.judgement.checkers.people import _FATES, _down
+from chaosblink.judgement.checkers.people import FATES, login_outages
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import Phase, _abnormal, calm_since, fault_begun, phases, still_failing
+from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import waited_for_undo
-from chaosblink.judgement.fault_traits import traits_of
+from chaosblink.recording.clients import REQUEST_LIMIT_MS
+from chaosblink.recording.traits import traits_of
 
 SLOW, FAILING = "stayed slow", "kept failing"
 DELAYED = "delayed"
@@ -45,7 +45,7 @@ def served(recorded: Round) -> Served:
         return Served()
     clients, begun = recorded.clients.values(), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
-    worse = {each.path: fact.what for each in clients if (fact := _abnormal(each, begun, calm))}
+    worse = {each.path: fact.what for each in clients if (fact := abnormal(each, begun, calm))}
     return Served(
         {path: found for path in (LOGIN, LOCUST, OWN_LOAD) if (found := phases(recorded, path))},
         logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
@@ -92,9 +92,11 @@ class LockedOut:
 
 def locked_out(recorded: Round) -> LockedOut:
     """Return the people of a round who never got in."""
-    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in _FATES)
+    visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in FATES)
     after = frozenset(visit for visit in visits if visit[1] > recorded.hit_at)
-    return LockedOut(visits - after, after, sum(end - start for start, end in _down(recorded)) / 1e6 if after else 0)
+    return LockedOut(
+        visits - after, after, sum(end - start for start, end in login_outages(recorded)) / 1e6 if after else 0
+    )
 
 
 def _outcome(person: Arrival) -> str:

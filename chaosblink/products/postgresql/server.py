@@ -15,9 +15,9 @@ from chaosblink.components.signs import Signs
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
-from chaosblink.judgement.size import Size
 from chaosblink.products.postgresql.description import ADVICE, SIGNS, SYNC_STANDBY_NAMES, PoolerEntry, PostgresqlEntry
 from chaosblink.products.postgresql.disk import PostgresqlDisk
+from chaosblink.recording.readiness import Size
 
 if TYPE_CHECKING:
     import psycopg

@@ -20,7 +20,7 @@ from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
-from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
+from chaosblink.history import DIRECT, Outcome, Transfer, kind_of, write_lines
 from chaosblink.instances import ENDPOINT, Service, entrances
 from chaosblink.products.postgresql.budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
@@ -36,6 +36,7 @@ from chaosblink.products.postgresql.libpq import (
 )
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
+from chaosblink.recording.files import TRANSFERS
 
 STATES = {
     "40001": "serialization failure: the transaction was rolled back",

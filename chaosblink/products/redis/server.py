@@ -18,7 +18,6 @@ from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
-from chaosblink.judgement.size import Size
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 from chaosblink.products.redis.disk import RedisDisk
@@ -30,6 +29,7 @@ from chaosblink.products.redis.replies import (
     sentinel_entries,
 )
 from chaosblink.products.redis.waits import of_sentinels
+from chaosblink.recording.readiness import Size
 
 if TYPE_CHECKING:
     import redis

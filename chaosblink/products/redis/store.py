@@ -14,17 +14,7 @@ from redis.sentinel import Sentinel
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Settings, Store, Write, stock_id
-from chaosblink.history import (
-    APPLICATIONS,
-    CONFIRMED,
-    DIRECT,
-    EDGE_REDIS,
-    PLAIN,
-    THROUGH_EDGE,
-    kind_of,
-    read_operations,
-    store_of,
-)
+from chaosblink.history import CONFIRMED, DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
 from chaosblink.instances import Instance, PlatformError, Service, authority, entrances, reached_at
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis import check as redis_check
@@ -33,6 +23,7 @@ from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connection, tls_options
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
+from chaosblink.recording.files import APPLICATIONS
 from chaosblink.waiting import until
 
 

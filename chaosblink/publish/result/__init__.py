@@ -17,7 +17,7 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
-from chaosblink.judgement.checkers.durability import _copies, unread
+from chaosblink.judgement.checkers.durability import copies_of, unread
 from chaosblink.judgement.checkers.failover import leadership
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.leaders import peers
@@ -27,7 +27,8 @@ from chaosblink.judgement.impact.downtime import Downtime, downtimes
 from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Judged
 from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
 from chaosblink.publish.joining import platform_id
-from chaosblink.recording.recorded_run import PLAN, read_run
+from chaosblink.recording.files import PLAN
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.report.diagnosis.explanation import explained
 from chaosblink.report.overview.judged_run import with_promises
 from chaosblink.report.rounds.figures import RoundFigures, figures
@@ -129,7 +130,7 @@ class _Measurements:
         gaps = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
         for each in self._rounds:
             stores = sorted({*each.stores("all"), *(read.store for read in each.final_reads)})
-            copies = _copies(each, stores)
+            copies = copies_of(each, stores)
             lost += dict.fromkeys(write for copy in copies for write in copy.lost)
             gaps += [gap for store in each.stores("all") for gap in unread(each, store, {})]
             gaps += [] if copies else ["no store was read"]

@@ -12,13 +12,14 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from chaosblink.components.advice import Likely
-from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
+from chaosblink.history import LOCUST
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
 from chaosblink.judgement.impact.downtime import Downtime, downtimes
 from chaosblink.judgement.impact.rulings import FAIL, Judged, Ruling, ruling
 from chaosblink.judgement.impact.single_points import CHECKER
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.recording.releases import cause_and_fix
 from chaosblink.report.diagnosis import application, clues, harms
 from chaosblink.report.diagnosis.explanation import PRICE, Spent, _divided, explained

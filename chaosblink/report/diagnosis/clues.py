@@ -16,8 +16,9 @@ from textwrap import shorten
 
 from chaosblink.history import WallClock
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.rounds import Round, load
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.recording.round_folder import load
 from chaosblink.report.diagnosis.explanation import Spent
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.turnover import FailedLogins

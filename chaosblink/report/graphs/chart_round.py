@@ -11,11 +11,10 @@ from statistics import fmean, median
 from typing import Any, TypeVar
 
 from chaosblink.history import Event, Operation
-from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.facts import names as listed
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.slowness import Slowness, untimed
-from chaosblink.recording.releases import SLOW_STRETCHES, applies
+from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
 from chaosblink.report.verdict_view import class_of
 
@@ -266,7 +265,7 @@ def machine(recorded: Round, view: Window) -> Figure | None:
 
     when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in left_out])
     said = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
-    if not applies(SLOW_STRETCHES, recorded.settings):
+    if not recorded.rules.slow_stretches:
         said = "The release that recorded this round judged it by the speed before the fault."
     elif control := recorded.settings.get("control"):
         said += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."

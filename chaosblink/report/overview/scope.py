@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from chaosblink.history import OWN_LOAD, OWN_PATH
 from chaosblink.judgement.checkers import readiness
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.checkers.readiness import Readiness, Reading
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.size import Size
-from chaosblink.recording.recorded_run import SHARDS, Run
+from chaosblink.recording.readiness import Readiness, Reading, Size
+from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.rule_results import FAIL, OFF, PASS
+from chaosblink.recording.run_facts import SHARDS
 from chaosblink.report.verdict_view import class_of, counted
 
 OFFERED = "experiments_offered"
@@ -34,7 +34,7 @@ class Scope:
 
 def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
     """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
-    every = [found for each in rounds if (found := readiness.of(each))]
+    every = [found for each in rounds if (found := each.readiness)]
     vanished = [line for each in rounds for line in _vanished(each)]
     limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
     if any(each.deletes_data for each in every):
@@ -53,7 +53,7 @@ def _vanished(recorded: Round) -> Iterator[str]:
 
 def _left_out(run: Run) -> Iterator[str]:
     parts = run.facts_with_shards
-    offered = max((part[OFFERED] for part in parts if isinstance(part.get(OFFERED), int)), default=0)
+    offered = max((count for part in parts if isinstance(count := part.get(OFFERED), int)), default=0)
     if (left := offered - len(run.experiments)) > 0:
         yield f"This run left out {left} of {offered} experiments."
 
@@ -108,7 +108,7 @@ def _total(reading: Reading, kind: str) -> Size | None:
 
 def _warnings(every: Sequence[Readiness], failed: Collection[str]) -> list[str]:
     """Word each rule that failed, unless it has a verdict, or a fault of this run is known to have broken it."""
-    broken = {*failed, *(rule.rule for each in every for rule in each.broken())}
+    broken = {*failed, *(rule.rule for each in every for rule in readiness.broken_rules(each))}
     found: dict[str, str] = {}
     for each in every:
         later = {rule.rule: rule for rule in each.after.rules if rule.status == FAIL}

@@ -7,12 +7,13 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from chaosblink.history import LOST_WRITES, STATES, WALL_EVENTS, WallClock, kind_of, store_of
+from chaosblink.history import STATES, WallClock, kind_of, store_of
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.maintenance import facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.report.rounds.losses import Loss, losses
 from chaosblink.report.rounds.recovery import Course, hit_stores
 from chaosblink.report.rounds.turnover import FailedLogins, failed_logins

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.measured import Measured, measured_round, readable
-from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds, outline
+from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds
 from chaosblink.report.rounds.evidence import Evidence, evidence
 from chaosblink.report.rounds.maintenance import Watched, watched
 from chaosblink.report.rounds.recovery import Course, course
@@ -94,7 +94,7 @@ def _without_recordings(one: RoundFigures) -> RoundFigures:
     if journal.get("status") == "completed":  # its steps only explain why a round stopped
         ran = journal.get("experiment") or {}
         journal = {"experiment": {key: ran.get(key) for key in ("title", "description")}}
-    return replace(one, recorded=outline(one.recorded), journal=journal)
+    return replace(one, recorded=one.recorded.outline(), journal=journal)
 
 
 def figures(recorded: Round) -> RoundFigures:

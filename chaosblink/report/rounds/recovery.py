@@ -10,13 +10,12 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, kind_of, store_of
 from chaosblink.instances import ENDPOINT
-from chaosblink.judgement.checkers.clients import unused
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.fault_traits import traits_of
 from chaosblink.judgement.impact.stages import Blame, Stage, _instance, _leads, _ms, blame, victims_of
-from chaosblink.recording.traits import Traits
+from chaosblink.recording.clients import unused
+from chaosblink.recording.traits import Traits, traits_of
 
 MEANINGS = {
     "noticed": "a peer, failure detector or proxy stops treating the victim as the leader",

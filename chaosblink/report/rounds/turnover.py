@@ -14,8 +14,8 @@ from chaosblink.judgement.checkers.logins import PATH, logins
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import by_outcome
-from chaosblink.judgement.fault_traits import traits_of
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.recording.traits import traits_of
 from chaosblink.report.verdict_view import counted
 
 _SOON_NS = 2_000_000_000

@@ -30,7 +30,7 @@ class ChartTarget(Target):
         return services(self)
 
     def facts(self) -> dict[str, Any]:
-        from chaosblink.judgement.checkers.rounds import ADDED  # only a run needs the checkers
+        from chaosblink.recording.files import ADDED  # only a run needs the checkers
 
         facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
         facts["stand_ins"] = stand_ins.of(self) | stand_ins.SCRIPTS

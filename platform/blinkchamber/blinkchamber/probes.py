@@ -16,9 +16,10 @@ from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import failing
 from chaosblink.clients.spec import read_spec
 from chaosblink.clients.stores.final_reads import stores
-from chaosblink.history import RESTORED, write_lines
+from chaosblink.history import write_lines
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import open_target
+from chaosblink.recording.files import RESTORED
 from chaosblink.waiting import until
 
 __all__ = ["alert_comes", "alert_ends", "backed_up", "on_a_worker", "restored"]

@@ -16,7 +16,8 @@ import psutil
 import pytest
 
 from chaosblink.clients import locust
-from chaosblink.history import ARRIVALS, Arrival, read_arrivals, read_events
+from chaosblink.history import Arrival, read_arrivals, read_events
+from chaosblink.recording.files import ARRIVALS
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 from tests.support.servers.provider import serving

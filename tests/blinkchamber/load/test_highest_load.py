@@ -13,11 +13,11 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.experiments.options import Options
 from chaosblink.history import LOCUST, Arrival, Event
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact import served
 from chaosblink.publish.earlier import Earlier
+from chaosblink.recording.clients import gathered
 from chaosblink.report import highest_load, offered
 from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, load_search, rates, run

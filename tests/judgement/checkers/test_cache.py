@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.checkers.cache import cache_in_use
-from chaosblink.history import CACHE_USE, Event, write_lines
+from chaosblink.history import Event, write_lines
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import CACHE_USE
 
 SECOND = 1_000_000_000
 NODES = ["identity-0", "identity-1"]

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.history import Arrival, Event, Operation, Outcome
 from chaosblink.judgement.checkers import logins
-from chaosblink.judgement.checkers.coverage import _without_load, disturbance, others_share
+from chaosblink.judgement.checkers.coverage import disturbance, load_gap, others_share
 from chaosblink.judgement.checkers.logins import bystanders
 from chaosblink.judgement.checkers.proof import recording
 from chaosblink.judgement.checkers.rounds import Round
@@ -131,7 +131,7 @@ def test_only_a_round_of_an_early_release_may_lack_the_file_of_its_load(settings
 def test_load_must_last_to_the_end_of_the_round(until_s: int, verdict: str) -> None:
     recorded = a_round(steady_logins())
     recorded.load = [request for request in recorded.load if request["end"] <= T0 + until_s * SECOND]
-    assert ("stopped" in str(_without_load(recorded))) == (verdict == "unknown")
+    assert ("stopped" in str(load_gap(recorded))) == (verdict == "unknown")
     assert recording.check(recorded, 20).verdict == verdict
 
 
@@ -158,7 +158,7 @@ def test_fewer_probes_excuse_a_silent_load_only_if_its_users_pause_for_longer(
     recorded = a_round(around([("ok", 25)], "login", interval_ms), paths={"login": {"interval_ms": interval_ms}})
     recorded.load = [request for request in recorded.load if request["end"] <= T0 + 9 * SECOND]
     recorded.arrivals = [Arrival(T0, T0 + SECOND, "in", 1, 22)] * arrives
-    assert ("Locust stopped" in str(_without_load(recorded))) == stopped
+    assert ("Locust stopped" in str(load_gap(recorded))) == stopped
 
 
 def test_nine_successes_before_t0_are_too_few() -> None:

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from blinkchamber.checkers.events import events_arrive, events_delivered, events_in_order, events_once, out_of_order
 from chaosblink.history import EventRead, Operation, write_lines
 from chaosblink.judgement.checkers.finding import Finding
-from chaosblink.judgement.checkers.rounds import load
+from chaosblink.recording.round_folder import load
 from tests.support.synthetic_history import T0, a_round
 from tests.support.synthetic_scenarios import MS, SECOND
 

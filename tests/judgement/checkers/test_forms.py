@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import FORM_LOGINS, Event, Operation, write_lines
+from chaosblink.history import Event, Operation, write_lines
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import FORM_LOGINS
 
 SECOND = 1_000_000_000
 

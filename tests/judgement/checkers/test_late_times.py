@@ -10,13 +10,14 @@ import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import attempts
-from chaosblink.judgement.checkers.rounds import HISTORY, Round
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.reruns import is_late
 from chaosblink.judgement.slowness import Slowness
 from chaosblink.judgement.verdicts import check_rounds
+from chaosblink.recording.files import HISTORY
 from chaosblink.recording.recorded_run import Run, RunExperiment
-from chaosblink.recording.releases import RULES
+from chaosblink.recording.round_rules import CURRENT, RoundRules
 from chaosblink.report.graphs import chart_round
 from tests.support.recordings.late_times import (
     BACK,
@@ -95,7 +96,7 @@ def test_the_table(away_s, work, idle, verdict, too_small):
 
 @pytest.mark.parametrize(
     ("before", "after", "rules", "verdict"),
-    [(0.1, 0.1, RULES, "not timed"), (0.2, 0, RULES, "fail"), (0.1, 0.1, (0, 7), "fail")],
+    [(0.1, 0.1, CURRENT, "not timed"), (0.2, 0, CURRENT, "fail"), (0.1, 0.1, (0, 7), "fail")],
     ids=["full before the fault", "full only from the fault on", "stored by an earlier release"],
 )
 def test_fast_cores_excuse_a_late_time_only_if_they_were_full_before(before, after, rules, verdict):
@@ -103,14 +104,14 @@ def test_fast_cores_excuse_a_late_time_only_if_they_were_full_before(before, aft
     for event in events:
         event.data["idle"] = before if event.at <= T0 else after
     late = recorded(events, ("fail", 20))
-    found = judged(BACK, replace(late, settings=late.settings | {"rules": list(rules)}))
+    found = judged(BACK, replace(late, rules=RoundRules.of({"rules": list(rules)})))
     assert found.verdict == verdict
     assert ("cores were full before the fault (10% idle)" in found.why) == (verdict == "not timed")
 
 
 def test_full_cores_excuse_no_prompt_error():
     failing = recorded(machine(idle=0), ("fail", 2))
-    found = judged(NONE_FAILS, replace(failing, settings=failing.settings | {"rules": list(RULES)}))
+    found = judged(NONE_FAILS, replace(failing, rules=RoundRules.of({"rules": list(CURRENT)})))
     assert found.verdict == "fail"
     assert "cores were full before the fault" in found.why
 

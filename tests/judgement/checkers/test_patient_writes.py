@@ -8,8 +8,9 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.history import FinalRead, Operation
-from chaosblink.judgement.checkers import durability, plain_writes, rounds, single_leader
+from chaosblink.judgement.checkers import durability, plain_writes, single_leader
 from chaosblink.products.redis.redis_writes import Tally, redis_writes
+from chaosblink.recording import round_folder
 from tests.support.synthetic_history import SECOND, T0, a_round
 
 DIRECT, PLAIN = "redis-1/patient-direct", "redis-1/patient-plain"
@@ -60,7 +61,7 @@ def test_a_patient_path_that_did_not_work_before_the_fault_is_missing_data():
 def test_the_file_of_patient_writes_is_needed_only_in_a_round_that_had_them(tmp_path):
     for settings, missing in (({}, ""), ({"patient_paths": [DIRECT]}, "patient.jsonl is missing")):
         (tmp_path / "round.json").write_text(json.dumps(settings))
-        assert rounds.load(tmp_path).lacks("patient.jsonl") == missing
+        assert round_folder.load(tmp_path).lacks("patient.jsonl") == missing
 
 
 def test_lost_plain_writes_are_counted_and_named_but_break_no_promise():

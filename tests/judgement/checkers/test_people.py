@@ -7,12 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import ARRIVALS, Arrival, write_lines
+from chaosblink.history import Arrival, write_lines
 from chaosblink.judgement.checkers import people, proof
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import load
 from chaosblink.judgement.verdicts import judge
+from chaosblink.recording.files import ARRIVALS
 from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.round_folder import load
 from chaosblink.report.overview import answers
 from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
@@ -111,7 +112,7 @@ def test_a_further_copy_is_no_further_round(run):
 @pytest.mark.parametrize("name", ["logins.jsonl", "sessions.jsonl", "timeline.jsonl"])
 def test_a_recording_that_lacks_its_last_line_is_missing_evidence(run, name):
     folder = run / KILL / "round-02"
-    evidence._note_lengths([folder])
+    evidence.seal([folder])
     assert not amiss(run)
     lines = (folder / name).read_text().splitlines(keepends=True)
     (folder / name).write_text("".join(lines[:-1]))

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.history import Event, write_lines
 from chaosblink.judgement.checkers import planned_change
-from chaosblink.judgement.checkers.rounds import load
+from chaosblink.recording.round_folder import load
 from tests.support.synthetic_history import T0, around
 from tests.support.synthetic_scenarios import MS, SECOND
 

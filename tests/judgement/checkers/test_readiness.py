@@ -10,10 +10,12 @@ import msgspec
 import pytest
 
 from chaosblink.history import Event, write_lines
-from chaosblink.judgement.checkers import durability, rounds
-from chaosblink.judgement.checkers.readiness import Readiness, rules_still_hold
+from chaosblink.judgement.checkers import durability
+from chaosblink.judgement.checkers.readiness import rules_still_hold
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.size import Size
+from chaosblink.recording import round_folder
+from chaosblink.recording.files import TIMELINE
+from chaosblink.recording.readiness import Readiness, Size, from_json
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
 from chaosblink.report.overview.scope import OFFERED
@@ -44,7 +46,7 @@ def test_only_a_rule_that_held_before_can_break_the_promise(before, after, verdi
 
 @pytest.mark.parametrize("stored", [{}, {"before": 3}, {"before": msgspec.to_builtins(reading(PASS))}])
 def test_a_missing_reading_is_unknown(stored):
-    assert rules_still_hold.judge(Round("kill", 1, Path(), {"readiness": stored}), 0).verdict == "unknown"
+    assert rules_still_hold.judge(Round("kill", 1, Path(), readiness=from_json(stored)), 0).verdict == "unknown"
 
 
 @pytest.mark.parametrize(
@@ -54,9 +56,9 @@ def test_a_missing_reading_is_unknown(stored):
 def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch, answers, redundant, verdict):
     left = iter(answers)
     monkeypatch.setattr(readiness, "apply_rules", lambda *_, **__: reading(next(left)).rules)
-    write_lines(tmp_path / rounds.TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
+    write_lines(tmp_path / TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
     readiness.record(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
-    assert rules_still_hold.judge(rounds.load(tmp_path), 0).verdict == verdict
+    assert rules_still_hold.judge(round_folder.load(tmp_path), 0).verdict == verdict
 
 
 @pytest.mark.parametrize(
@@ -97,7 +99,8 @@ def test_vanished_data_breaks_its_stores_promise_unless_it_is_explained(before, 
         "kill",
         1,
         Path(),
-        {"readiness": msgspec.to_builtins(read), "paths": paths},
+        {"paths": paths},
+        readiness=read,
         events=[Event(1, "fault", {"event": "bitten"})],
     )
     found = [durability.check.judge(one, 0, "db", {}), durability.bounded_loss.judge(one, 9000, "db", {}, "around")]

@@ -8,6 +8,7 @@ from chaosblink.history import Event, Operation
 from chaosblink.judgement import client_errors
 from chaosblink.judgement.checkers import outage, relapses, service
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.round_rules import RoundRules
 
 SECOND, MS = 10**9, 10**6
 T0, ORDERS, LOGIN = 100 * SECOND, "http-orders/write", "login"
@@ -78,6 +79,7 @@ def test_the_token_is_not_blamed_if_nothing_was_served_since_a_store_was_hit(rul
         return outage.check(recorded, 10_000, paths=[ORDERS])
 
     recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 200)], "status:401"))
-    recorded.settings |= {"rules": rules, "component": "postgresql"}
+    recorded.settings["component"] = "postgresql"
+    recorded.rules = RoundRules.of({"rules": rules})
     recorded.settings["paths"]["postgresql/fresh"] = {}
     assert bool(client_errors.refusal(recorded, check(recorded), check)) == blamed

@@ -11,7 +11,7 @@ from chaosblink.history import Event, FinalRead, HistoryError, read_operations, 
 from chaosblink.judgement.checkers import UnknownChecker, checker, proof
 from chaosblink.judgement.checkers.outage import below_configured, configured
 from chaosblink.judgement.checkers.proof import redundancy, residue
-from chaosblink.judgement.checkers.rounds import load
+from chaosblink.recording.round_folder import load
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND
 

@@ -5,8 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import APPLICATIONS, STOCK_READS, FinalRead, Operation, write_lines
-from chaosblink.judgement.checkers import durability, rounds
+from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.judgement.checkers import durability
+from chaosblink.recording import round_folder
+from chaosblink.recording.files import APPLICATIONS, STOCK_READS
 
 SERVERS = {"db-0": "primary", "db-1": "standby"}
 READ_AT = 100
@@ -27,7 +29,7 @@ def judged(folder, writes, stock_reads):
     write_lines(folder / "final_reads.jsonl", reads(OWN.id))
     write_lines(folder / APPLICATIONS, writes)
     write_lines(folder / STOCK_READS, stock_reads)
-    return durability.check(rounds.load(folder), 0, "under-fault", {"postgresql": 2})
+    return durability.check(round_folder.load(folder), 0, "under-fault", {"postgresql": 2})
 
 
 def test_a_lost_write_of_a_stock_client_breaks_the_promise(tmp_path):

@@ -9,12 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import TRANSFERS, Operation, Outcome, Transfer, read_transfers, write_lines
+from chaosblink.history import Operation, Outcome, Transfer, read_transfers, write_lines
 from chaosblink.judgement.checkers import transfers as checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.transfers import not_one_by_one
 from chaosblink.judgement.promises import load
 from chaosblink.judgement.verdicts import WHOLE, judge
+from chaosblink.recording.files import TRANSFERS
 from tests.support.synthetic_history import T0, a_round
 from tests.support.synthetic_run import build
 from tests.support.synthetic_scenarios import SECOND

@@ -5,13 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import HOLD, Event, write_lines
+from chaosblink.history import Event, write_lines
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import outage
 from chaosblink.judgement.checkers.proof import redundancy
 from chaosblink.judgement.checkers.unaided import recovers_unaided
 from chaosblink.judgement.promises import Promise
+from chaosblink.recording.files import HOLD
 from chaosblink.runs import hold, watch
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import MS, SECOND

@@ -15,7 +15,7 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.components import https
 from chaosblink.components.server import Known, Page
 from chaosblink.experiments import refusals
-from chaosblink.history import PATIENT, read_operations
+from chaosblink.history import read_operations
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
@@ -23,6 +23,7 @@ from chaosblink.products.postgresql import store as postgresql_store
 from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
+from chaosblink.recording.files import PATIENT
 from chaosblink.runs import from_file, scratch
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until

@@ -183,7 +183,7 @@ def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, 
     target = target_of(shop, tmp_path)
     streams = SimpleNamespace(told=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
     with scratch.removed(target, streams, lambda _: None):
-        ledger.add(target, streams.told)
+        ledger.add(target, streams.spec)
         master.rpush(key("run", PATHS[0].path), "1")
         master.execute_command("ACL SETUSER default -del")
     [left] = json.loads((tmp_path / scratch.LEFT_BEHIND).read_text())

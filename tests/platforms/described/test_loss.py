@@ -8,8 +8,8 @@ import pytest
 from chaosblink.history import FinalRead, Operation, write_lines
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.rounds import load
 from chaosblink.publish.outputs import print_table, publish
+from chaosblink.recording.round_folder import load
 from tests.support.advice import advice_on
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP

@@ -15,6 +15,7 @@ from chaosblink.experiments.refusals import UnopenedCluster
 from chaosblink.judgement import promises
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes.job import FILES
+from chaosblink.recording.files import PROMISES
 from chaosblink.recording.snapshot import Snapshot
 from chaosblink.runs import from_job
 from chaosblink.system.environment import CALLERS
@@ -144,9 +145,9 @@ def test_a_stage_is_hit_slowly_on_hosts_also_in_runs_of_earlier_releases(file, t
     ]
     assert [hit.on(target).bound for target in ("local", "kubernetes/a", "machines/a")] == [50, 3000, 3000]
     promises.store(tmp_path, [hit])
-    stored = json.loads((tmp_path / promises.OWN).read_text())
+    stored = json.loads((tmp_path / PROMISES).read_text())
     del stored["promises"][0]["on_hosts"]
-    (tmp_path / promises.OWN).write_text(json.dumps(stored))
+    (tmp_path / PROMISES).write_text(json.dumps(stored))
     assert promises.of_run(tmp_path) == [hit]
 
 

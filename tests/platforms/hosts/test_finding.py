@@ -24,9 +24,10 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores import final_reads
 from chaosblink.components import names
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
-from chaosblink.history import APPLICATIONS, read_operations
+from chaosblink.history import read_operations
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import libpq
+from chaosblink.recording.files import APPLICATIONS
 from chaosblink.runs import from_file
 from chaosblink.system.environment import minimal
 from chaosblink.waiting import until

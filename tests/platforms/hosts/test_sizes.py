@@ -5,7 +5,8 @@ import shutil
 import pytest
 import redis
 
-from chaosblink.runs.readiness import _size
+from chaosblink.judgement.checkers.readiness import has_vanished, is_mostly_gone
+from chaosblink.runs.readiness import size_of
 from tests.support.servers import postgresql_servers, redis_servers
 from tests.support.servers.patroni_servers import MISSING
 from tests.support.user_commands import in_use, written
@@ -23,11 +24,11 @@ def test_postgresql(tmp_path):
 
         def vanishes(*statements):
             servers.sql("db1", *statements, "SELECT pg_stat_force_next_flush()")
-            before = _size(target, "postgresql")
+            before = size_of(target, "postgresql")
             servers.sql("db1", "DROP TABLE jobs", "SELECT pg_stat_reset()")
-            after = _size(target, "postgresql")
-            assert before.is_mostly_gone(after)
-            return before.has_vanished(after)
+            after = size_of(target, "postgresql")
+            assert is_mostly_gone(before, after)
+            return has_vanished(before, after)
 
         assert vanishes(f"CREATE {ROWS}", "ANALYZE jobs", "DELETE FROM jobs WHERE id < 10")
         assert not vanishes(f"CREATE {ROWS}", "ANALYZE jobs", "DELETE FROM jobs WHERE id < 2000")
@@ -43,10 +44,10 @@ def test_redis(tmp_path):
 
             def vanishes(script):
                 master.eval(f"for key = 1, 1000 do redis.call('SET', key, 1) {script} end", 0)
-                before = _size(target, "redis-1")
+                before = size_of(target, "redis-1")
                 master.flushall()
                 master.config_resetstat()
-                return before.has_vanished(_size(target, "redis-1"))
+                return has_vanished(before, size_of(target, "redis-1"))
 
             assert vanishes("")
             assert not vanishes("redis.call('EXPIRE', key, key < 100 and 9000000 or 60)")

@@ -15,10 +15,11 @@ from blinkchamber.rounds import forms_watch
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.workload import login_path
-from chaosblink.history import FORM_LOGINS, read_operations
+from chaosblink.history import read_operations
 from chaosblink.products.identity.login_path import LoginPath
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.sessions import Sessions
+from chaosblink.recording.files import FORM_LOGINS
 from tests.support.servers.fake_identity import Fake, serving
 from tests.support.servers.loopback import HERE
 

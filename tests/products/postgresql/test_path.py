@@ -16,13 +16,14 @@ import pytest
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import HELD_BACK, Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import TRANSFERS, Operation, read_operations, read_transfers
+from chaosblink.history import Operation, read_operations, read_transfers
 from chaosblink.judgement.checkers.register import contradiction
 from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql import writer as client
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
+from chaosblink.recording.files import TRANSFERS
 from chaosblink.waiting import until
 
 HERE = "127.0.0.1"

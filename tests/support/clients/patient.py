@@ -9,7 +9,8 @@ from pathlib import Path
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec
-from chaosblink.history import PATIENT, read_operations
+from chaosblink.history import read_operations
+from chaosblink.recording.files import PATIENT
 from chaosblink.waiting import until
 
 LAST_ANSWER_MS = 200

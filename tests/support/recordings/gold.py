@@ -13,6 +13,8 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
+from chaosblink.recording import traits
+from chaosblink.recording.round_rules import RoundRules
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import Recording
 from tests.support.synthetic_scenarios import POSTGRESQL, SECOND
@@ -54,12 +56,13 @@ def _in_memory(recording: Recording) -> Round:
         Path("r"),
         recording.round,
         recording.operations,
-        events,
+        traits.filled_in(events),
         list(recording.reads),
         applications=recording.applications,
         sessions=recording.sessions,
         metrics=synthetic_run.metrics(recording),
         transfers=synthetic_run.transfers(recording),
+        rules=RoundRules.of(recording.round),
     )
 
 

@@ -4,11 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import msgspec
-
-from chaosblink.judgement.checkers.readiness import Readiness, Reading
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.size import Size
+from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.rule_results import PASS, RuleResult
 
 
@@ -19,4 +16,4 @@ def reading(status: str | None, **sizes: Size | None) -> Reading:
 
 
 def a_round(before: Reading, after: Reading, path: str = "redis-1/fresh") -> Round:
-    return Round("kill", 1, Path(), {"readiness": msgspec.to_builtins(Readiness(before, after)), "paths": {path: {}}})
+    return Round("kill", 1, Path(), {"paths": {path: {}}}, readiness=Readiness(before, after))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from chaosblink.history import CACHE_USE, Event, HistoryError, read_events
+from chaosblink.history import Event, HistoryError, read_events
 from chaosblink.judgement.checkers.facts import Fact, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import CACHE_USE, TIMELINE
 
 PAUSE_NS = 2_000_000_000
 """How long a node that uses the cache may go unseen after a login is due: Redis counts idle time in whole seconds."""

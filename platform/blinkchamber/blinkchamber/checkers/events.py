@@ -10,7 +10,8 @@ from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import EVENT_READS, HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import EVENT_READS, HISTORY, TIMELINE
 
 QUEUES = ("high", "normal", "low")
 

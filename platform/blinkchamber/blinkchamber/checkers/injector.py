@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from chaosblink.judgement.checkers.facts import Fact, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
-from chaosblink.judgement.checkers.rounds import TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import TIMELINE
 
 
 class _What(Wording):

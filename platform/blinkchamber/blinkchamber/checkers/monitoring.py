@@ -6,10 +6,11 @@ import math
 from collections.abc import Mapping
 from itertools import pairwise
 
-from chaosblink.history import METRICS, Event
+from chaosblink.history import Event
 from chaosblink.judgement.checkers.facts import Fact, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import METRICS, TIMELINE
 
 LONGEST_GAP_MS = 20_000
 """A metric is sampled every 5 s. A few samples may be missing while its server restarts."""

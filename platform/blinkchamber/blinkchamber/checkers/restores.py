@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from chaosblink.history import FinalRead, store_of
 from chaosblink.judgement.checkers.facts import Fact, What, Wording, names
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.recording.files import HISTORY, TIMELINE
 
 
 class _What(Wording):

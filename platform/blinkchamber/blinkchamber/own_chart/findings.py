@@ -12,7 +12,7 @@ from blinkchamber.runs import suite_results
 from chaosblink.cli import conformance_command
 from chaosblink.conformance.charts import identity
 from chaosblink.publish.outputs import publish
-from chaosblink.recording.recorded_run import RUN
+from chaosblink.recording.files import RUN
 from chaosblink.recording.rule_results import FAIL, UNKNOWN
 from chaosblink.report.readiness import Readiness
 from chaosblink.runs.rule_verdicts import verdict

@@ -12,8 +12,9 @@ import redis
 
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.redis import Redis
-from chaosblink.history import CACHE_USE, Event, write_lines
+from chaosblink.history import Event, write_lines
 from chaosblink.platforms import Target
+from chaosblink.recording.files import CACHE_USE
 from chaosblink.waiting import repeated
 
 PROMISE = "zitadel-uses-its-cache"

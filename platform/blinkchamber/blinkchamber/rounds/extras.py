@@ -15,8 +15,9 @@ from blinkchamber.components.identity import runs_program
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
-from chaosblink.history import EDGE_REDIS, METRICS, write_lines
+from chaosblink.history import EDGE_REDIS, write_lines
 from chaosblink.instances import Services
+from chaosblink.recording.files import METRICS
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 

@@ -10,12 +10,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.history import FORM_LOGINS, Operation, Outcome, write_lines
+from chaosblink.history import Operation, Outcome, write_lines
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import drive, people
 from chaosblink.products.identity.logins import FAILURES
 from chaosblink.products.identity.route import LoginRoute
+from chaosblink.recording.files import FORM_LOGINS
 from chaosblink.waiting import repeated
 
 PROMISE = "zitadel-forms-work-again"

@@ -19,7 +19,7 @@ from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import context_of
 from chaosblink.recording import circumstances
-from chaosblink.recording.recorded_run import RUN
+from chaosblink.recording.files import RUN
 from chaosblink.signoff.signature import is_signed
 from chaosblink.system import text_files
 

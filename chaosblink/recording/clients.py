@@ -42,8 +42,8 @@ class Client:
     pause_ms: float = 0.0
     arrives: bool = False
     """Whether its users keep arriving while earlier ones wait."""
-    _outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
-    """What `outage_of` has found, by the time from which it counts."""
+    outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    """The cache of `checkers.outage.outage_of`, by the time from which the outage counts."""
 
     @property
     def is_prober(self) -> bool:

@@ -1,4 +1,8 @@
-"""Judges the late times of rounds that were recorded before the machine was watched throughout."""
+"""Judges a late time by the machine's speed before the fault, in rounds without `rules.slow_stretches`.
+
+Such a round has no samples of the machine during its fault. The bound grows by the factor by which the machine was
+slow, plus the time for which our own clients stood still. A time within that bound is not timed, rather than broken.
+"""
 
 from __future__ import annotations
 
@@ -8,20 +12,20 @@ from math import inf
 from chaosblink.history import Operation
 from chaosblink.judgement import machine
 from chaosblink.judgement.allowance import Check
-from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.judgement.promises import Promise
+from chaosblink.recording.clients import TOO_SLOW, Client
 
 MOST = 3.0
 """However slow a machine is, it extends a bound to at most this multiple."""
 
 
 def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check) -> Finding:
-    """Judge a late time by the rule of earlier releases: the machine's speed before the fault extends the bound."""
+    """Return a late finding as not timed if the machine explains it, and otherwise as a failure."""
     (factor, why), bound = allowance(recorded), promise.bound
     if bound is None or late.measured is None:  # without a figure, service never returned
         return late

@@ -8,11 +8,11 @@ from itertools import takewhile
 from math import inf
 
 from chaosblink.history import DIRECT, Operation, kind_of, store_of
-from chaosblink.judgement.checkers.clients import by_path
-from chaosblink.recording.round_facts import _Unseen
+from chaosblink.recording.clients import by_path
+from chaosblink.recording.round_facts import Unseen
 
 
-def locked_out(operations: list[Operation], unseen: Mapping[str, _Unseen]) -> frozenset[str]:
+def locked_out(operations: list[Operation], unseen: Mapping[str, Unseen]) -> frozenset[str]:
     """Return the ids of the operations since a store began to refuse one of our clients for good."""
     found: set[str] = set()
     for name, facts in unseen.items():
@@ -23,7 +23,7 @@ def locked_out(operations: list[Operation], unseen: Mapping[str, _Unseen]) -> fr
     return frozenset(found)
 
 
-def without_bypasses(writes: list[Operation], unseen: Mapping[str, _Unseen], t0: int) -> list[Operation]:
+def without_bypasses(writes: list[Operation], unseen: Mapping[str, Unseen], t0: int) -> list[Operation]:
     """Return the direct writes to a store that has moved as unknown. They stay with the old servers, unlike users."""
     moved = [name for name, facts in unseen.items() if "moved_to" in facts]
 

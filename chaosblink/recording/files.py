@@ -1,0 +1,102 @@
+"""The names of the files in a run's folder (docs/reference/run-folder.md), and readers for the JSON objects.
+
+A run's folder has one folder for each experiment, and in it one for each round: `redis-master-kill/round-01`.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+# In a run's folder
+RUN = "run.json"
+"""What was tested, by which command and on which machine: see `run_facts`."""
+PLAN = "plan.json"
+"""The rounds that the run set out to do: see `plan_facts`."""
+PROMISES = "promises.json"
+"""The promises that the run was first judged by: see `stored_promises`."""
+ASKED_PROMISES = "promises-asked.json"
+"""Other promises by which a user had the run judged again."""
+VERDICTS = "verdicts.json"
+"""The verdict on each promise."""
+ROUND_FOLDERS = "*/round-*"
+"""The pattern of the rounds' folders."""
+
+# In every round's folder
+ROUND = "round.json"
+"""What the round planned and did: see `round_facts`."""
+HISTORY = "history.jsonl"
+"""The operations of our timed clients."""
+TIMELINE = "timeline.jsonl"
+"""The events: faults, the servers' roles, and samples of the machine."""
+FINAL_READS = "final_reads.jsonl"
+"""What each server held when the round ended."""
+EXPERIMENT = "experiment.json"
+"""The experiment as the Chaos Toolkit got it."""
+JOURNAL = "journal.json"
+"""The Chaos Toolkit's journal."""
+WORKLOAD = "workload.json"
+"""The settings of the round's writers."""
+READINESS = "readiness.json"
+"""The conformance rules and the stores' sizes, before and after the fault: see `readiness`."""
+LOGS = "logs"
+"""The folder with the logs of the servers and of our own processes."""
+WALL_EVENTS = "events.log"
+"""The main events with the time of day. It is for people, and no checker reads it."""
+
+# In a round's folder, if the platform or the experiment has such a thing
+PATIENT = "patient.jsonl"
+"""The writes of the patient clients, which have no deadline and measure no time."""
+APPLICATIONS = "applications.jsonl"
+"""The writes of the stock clients: ordinary client libraries with their own pools and retries."""
+STOCK_READS = "application_reads.jsonl"
+"""What each server holds of those writes, as final reads whose `at` is when the reading began."""
+LOAD = "logins.jsonl"
+"""The requests of Locust's simulated users."""
+ARRIVALS = "arrivals.jsonl"
+"""Locust's simulated people, if they arrive at a rate."""
+SESSIONS = "sessions.jsonl"
+"""The uses of sessions and tokens from before the fault."""
+FORM_LOGINS = "forms.jsonl"
+"""The occasional logins through forms, on a platform that has them beside its API."""
+TRANSFERS = "transfers.jsonl"
+"""The balances that each transfer between two accounts has read."""
+EVENT_READS = "event_reads.jsonl"
+"""The events that the platform has stored, and those that its consumers have received."""
+METRICS = "metrics.jsonl"
+"""The alerts and samples of the platform's own monitoring, as events."""
+CACHE_USE = "cache.jsonl"
+"""Which identity servers use their cache, as events of the kind `cache`."""
+RESTORED = "restored.jsonl"
+"""The contents of the servers that were restored from a backup, as final reads."""
+HOLD = "hold.json"
+"""When the run let the fault end, in a round that holds its fault until the clients are served."""
+LOST_IDS, LOST_WRITES = "lost.json", "lost-writes.csv"
+"""The acknowledged writes that some server lacks. They are for people, and no checker reads them."""
+
+ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, FORM_LOGINS, HOLD, STOCK_READS, READINESS)
+"""The files that not every run records. `records` in run.json lists those that a run has."""
+
+
+def read_object(file: Path, problems: dict[str, str]) -> dict[str, Any]:
+    """Return the object in a JSON file. If it cannot be used, note why in `problems` and return an empty one."""
+    try:
+        content = json.loads(file.read_text(encoding="utf-8"))
+    except FileNotFoundError:
+        problems[file.name] = f"{file.name} is missing"
+    except (OSError, ValueError) as error:
+        problems[file.name] = f"{file.name} cannot be read: {error}"
+    else:
+        if isinstance(content, dict):
+            return content
+        problems[file.name] = f"{file.name} cannot be read: it is not a JSON object"
+    return {}
+
+
+def read_json_object(file: Path) -> dict[str, Any]:
+    """Return the object in a JSON file; OSError or ValueError if it cannot be used."""
+    content = json.loads(file.read_text(encoding="utf-8"))
+    if not isinstance(content, dict):
+        raise ValueError(f"{file.name} is not a JSON object")
+    return content

@@ -1,0 +1,58 @@
+"""Reads and writes plan.json, which lists the rounds that a run set out to do. A missing round is thus noticed."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TypedDict, cast
+
+from chaosblink.recording.files import PLAN, read_object
+from chaosblink.system import text_files
+
+
+class PlanEntry(TypedDict, total=False):
+    """One planned round. In a plan that `read` returns, each has the first three keys."""
+
+    experiment: str
+    round: int  # its number, from 1
+    folder: str  # relative to the run's folder
+    seed: int  # decides which servers the `any` selectors choose
+    set: int  # the set of servers under fault
+    delay_ms: int  # the last wait before the fault
+    command: str  # repeats exactly this round
+    repeats: int | None  # the number of the round that this one retries
+    retimes: bool  # it retries a round that the machine left untimed, and may replace that round's late times
+    false_starts: Sequence[str]  # why earlier starts of this round ended before their fault
+
+
+class PlanFacts(TypedDict, total=False):
+    """The content of plan.json."""
+
+    seed: int | list[int | None] | None  # a combined run has one for each shard
+    rounds: list[PlanEntry]
+    not_run: dict[str, str]  # the experiments that were left out, and why
+    stopped: str  # why the machine has cut the plan short
+
+
+def exists(run: Path) -> bool:
+    """Return whether a folder has a plan.json."""
+    return (run / PLAN).exists()
+
+
+def read(run: Path, problems: dict[str, str] | None = None) -> PlanFacts:
+    """Return a run's plan. If the file is missing or damaged, the plan is empty, and `problems` gets the reason."""
+    problems = {} if problems is None else problems
+    stored = read_object(run / PLAN, problems)
+    try:
+        for entry in stored["rounds"]:
+            _ = entry["experiment"], entry["folder"], int(entry["round"])  # each round must have these
+    except (KeyError, TypeError, ValueError) as error:
+        problems.setdefault(PLAN, f"{PLAN} cannot be read: {error!r}")
+        return {}
+    return cast(PlanFacts, stored)
+
+
+def write(run: Path, plan: PlanFacts) -> None:
+    """Write plan.json; FileError if that fails."""
+    text_files.write_text(run / PLAN, json.dumps(plan, indent=1))

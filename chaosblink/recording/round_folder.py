@@ -1,0 +1,152 @@
+"""Loads a round's folder into a `Round`, and upgrades what an earlier release has stored in another shape."""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections import deque
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple, TypeVar
+
+from chaosblink import history
+from chaosblink.history import HistoryError
+from chaosblink.recording import files, readiness, round_facts, stock_writes, traits, unseen
+from chaosblink.recording.round_rules import RoundRules
+from chaosblink.recording.rounds import Round
+
+Content = TypeVar("Content")
+_IDENTIFYING_KEYS = ("id", "at", "due", "start", "store", "instance")
+"""The keys that tell the lines of a recording apart."""
+
+
+def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
+    """Read a round's folder. A missing or unreadable file is noted in `problems`, and raises no error.
+
+    The experiment and the round's number default to the names of the folders.
+    """
+    recorded = Round(experiment or folder.parent.name, number or _number_in_name(folder), folder)
+    stored = _required(recorded, files.ROUND, files.read_json_object) or {}
+    if original := original_of(folder, stored):
+        why = f"{folder.name} is a copy of {original}, so this round is missing"
+        return replace(recorded, problems={files.ROUND: why})
+    recorded.settings = round_facts.upgraded(stored)
+    recorded.rules = RoundRules.of(recorded.settings)
+    _read_files(recorded)
+    _add_stock_writes(recorded)
+    _discount_blind_spots(recorded)
+    return recorded
+
+
+def _read_files(recorded: Round) -> None:
+    if (recorded.folder / files.HOLD).exists():
+        recorded.settings["held_until"] = (_required(recorded, files.HOLD, files.read_json_object) or {}).get("until")
+    recorded.readiness = readiness.from_json(_optional(recorded, files.READINESS, files.read_json_object) or {})
+    recorded.operations = _required(recorded, files.HISTORY, history.read_operations) or []
+    recorded.events = traits.filled_in(_required(recorded, files.TIMELINE, history.read_events) or [])
+    recorded.final_reads = _required(recorded, files.FINAL_READS, history.read_final_reads) or []
+    recorded.arrivals = _optional(recorded, files.ARRIVALS, history.read_arrivals) or []
+    if (recorded.folder / files.LOAD).exists():
+        recorded.load = _required(recorded, files.LOAD, history.read_requests) or []
+    recorded.applications = _optional(recorded, files.APPLICATIONS, history.read_operations) or []
+    recorded.sessions = _optional(recorded, files.SESSIONS, history.read_operations) or []
+    recorded.metrics = _optional(recorded, files.METRICS, history.read_events) or []
+    recorded.event_reads = _optional(recorded, files.EVENT_READS, history.read_event_reads) or []
+    recorded.restored = _optional(recorded, files.RESTORED, history.read_final_reads) or []
+    recorded.transfers = _optional(recorded, files.TRANSFERS, history.read_transfers) or []
+    if recorded.settings.get("patient_paths") or (recorded.folder / files.PATIENT).exists():
+        recorded.patient = _required(recorded, files.PATIENT, history.read_operations) or []
+
+
+def _add_stock_writes(recorded: Round) -> None:
+    """Add the stock clients' writes, which were read separately, to the final reads."""
+    stock_reads = _optional(recorded, files.STOCK_READS, history.read_final_reads) or []
+    recorded.stock_written = stock_writes.looked_for(recorded.applications, stock_reads)
+    recorded.final_reads = stock_writes.merged(recorded.final_reads, stock_reads, recorded.stock_written)
+
+
+def _discount_blind_spots(recorded: Round) -> None:
+    """Keep the platform from being blamed for what we could not see or did not record."""
+    if unseen_stores := recorded.settings.get("unseen"):
+        recorded.excused = unseen.locked_out([*recorded.operations, *recorded.applications], unseen_stores)
+        recorded.patient = unseen.without_bypasses(recorded.patient, unseen_stores, recorded.t0 or 0)
+    if recorded.settings.get("own_trouble") or _has_lost_writes(recorded):
+        # An id that the history lacks may still be ours, so it must not count as written by no client.
+        known = {op.id for op in recorded.written}
+        recorded.final_reads = [
+            replace(read, ids=[each for each in read.ids if each in known]) for read in recorded.final_reads
+        ]
+
+
+def _has_lost_writes(recorded: Round) -> bool:
+    """Return whether a recording of writes has fewer lines than when the round ended."""
+    ends = recorded.settings.get("ends", {})
+    recordings = {files.HISTORY: recorded.operations, files.PATIENT: recorded.patient}
+    return any(name in ends and len(operations) < ends[name][0] for name, operations in recordings.items())
+
+
+class End(NamedTuple):
+    """The end of a recording, as round.json keeps it under `ends`."""
+
+    lines: int
+    checksum: int
+    """Identifies the last line."""
+
+
+def end_of(file: Path) -> End:
+    """Return the end of a file of JSON lines, with 0 for what cannot be read."""
+    count, checksum = 0, 0
+    with suppress(OSError, ValueError, AttributeError), file.open("rb") as lines:
+        [(count, line)] = deque(enumerate(lines, 1), maxlen=1)
+        last = json.loads(line)
+        checksum = zlib.crc32(json.dumps([last.get(key) for key in _IDENTIFYING_KEYS]).encode())
+    return End(count, checksum)
+
+
+def note_ends(folder: Path) -> None:
+    """Add the end of each recording to round.json, so that a file which later loses its end is noticed."""
+    round_facts.update(folder, {"ends": {file.name: end_of(file) for file in sorted(folder.glob("*.jsonl"))}})
+
+
+def original_of(folder: Path, facts: Mapping[str, Any]) -> str:
+    """Return the folder, relative to the run, of which this round is a copy; empty if it is no copy.
+
+    No two rounds begin in the same nanosecond. If both name their own folder, the first is taken for the original.
+    """
+    stated, began = Path(str(facts.get("folder", ""))), facts.get("monotonic_ns")
+    if began is None or not stated.parts:
+        return ""
+    candidates = [] if stated.parts == folder.parts[-2:] else [stated]
+    siblings = sorted(folder.parent.glob("round-*"))
+    candidates += [Path(*sibling.parts[-2:]) for sibling in siblings if sibling.name < folder.name]
+    for candidate in candidates:
+        other = files.read_object(folder.parent.parent / candidate / files.ROUND, {})
+        if (other.get("monotonic_ns"), other.get("folder")) == (began, str(candidate)):
+            return str(candidate)
+    return ""
+
+
+def _number_in_name(folder: Path) -> int:
+    digits = folder.name.rpartition("-")[2]
+    return int(digits) if digits.isdigit() else 0
+
+
+def _required(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
+    """Return the content of a round's file. If it is missing or damaged, note that in `problems` and return None."""
+    file = recorded.folder / name
+    if not file.is_file():
+        missing = name if recorded.folder.is_dir() else "the round's folder"
+        recorded.problems[name] = f"{missing} is missing"
+        return None
+    try:
+        return reader(file)
+    except (HistoryError, OSError, ValueError) as error:
+        recorded.problems[name] = f"{name} cannot be read: {error}"
+        return None
+
+
+def _optional(recorded: Round, name: str, reader: Callable[[Path], Content]) -> Content | None:
+    """Do as `_required` does, except that a missing file is no problem."""
+    return _required(recorded, name, reader) if (recorded.folder / name).exists() else None

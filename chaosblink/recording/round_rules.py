@@ -1,0 +1,60 @@
+"""Turns a round's age into named switches, so that a stored run keeps its verdicts and its signature.
+
+To add a rule that would change a stored verdict, add a switch with the next release, and raise CURRENT.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from chaosblink.recording.round_facts import RoundFacts
+
+CURRENT = (0, 8)
+"""The release that a new round states as `rules` in round.json."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RoundRules:
+    """The rules of judgement that do not apply to every stored round. All of them apply to a new one."""
+
+    slow_stretches: bool = False
+    """A late time is judged by when the machine was slow. Otherwise, it is judged by its speed before the fault."""
+    total_loss_fails: bool = False
+    """Losing most writes, back to the first, breaks even a promise that allows some loss."""
+    staying_down_fails: bool = False
+    """A slow machine does not excuse service that stays down after the machine is quick again."""
+    failed_baseline_excuses: bool = False
+    """The fault is not blamed for failures that the platform already had before it."""
+    confined_to_its_set: bool = False
+    """A fault in one set of servers cannot keep a promise about another set."""
+    refusing_is_down: bool = False
+    """An application that refuses every request from the fault on is down, and our credentials are not blamed."""
+    full_cores_excuse: bool = False
+    """A late time is not timed if the cores were full before the fault."""
+    own_actions_must_succeed: bool = False
+    """An experiment has not run to its end if one of the user's own actions has failed."""
+
+    @classmethod
+    def of(cls, facts: RoundFacts) -> RoundRules:
+        """Return the rules for the round with this round.json."""
+        release = _release(facts)
+        return cls(
+            slow_stretches=release >= (0, 2),
+            total_loss_fails=release >= (0, 5),
+            staying_down_fails=release >= (0, 5),
+            failed_baseline_excuses=release >= (0, 5),
+            confined_to_its_set=release >= (0, 5),
+            refusing_is_down=release >= (0, 7),
+            full_cores_excuse=release >= (0, 8),
+            own_actions_must_succeed=release >= (0, 8),
+        )
+
+
+def _release(facts: RoundFacts) -> tuple[int, int]:
+    """Return the release that a round states, or else the latest one whose new key it has."""
+    match facts.get("rules"):
+        case [int(major), int(minor)]:
+            return major, minor
+    if "locust_rate" in facts:
+        return 0, 5
+    return (0, 2) if "machine_watched" in facts else (0, 1)

@@ -1,0 +1,251 @@
+"""One recorded round in memory: the input of every checker and chart. `round_folder.load` reads it from disk.
+
+A round injects one fault while clients work. Its terms:
+
+- A *path* is one client's route to one store, such as `vault/fresh`.
+- A *store* holds data and has one leader. If a product runs as several *sets* of servers, each set is a store.
+- A fault has *bitten* once it is proven to have taken effect. That moment is *t0*.
+- *Timed* clients measure outages. *Patient* ones have no deadline, and look for lost writes and second leaders. *Stock*
+  ones are ordinary client libraries with their own pools and retries.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from chaosblink.history import (
+    BEHIND,
+    CONFIRMED,
+    IN_SETS,
+    LOCUST,
+    OWN_PATH,
+    PLAIN,
+    Arrival,
+    Event,
+    EventRead,
+    FinalRead,
+    Operation,
+    Transfer,
+    store_of,
+)
+from chaosblink.recording.clients import Client, by_path, gathered
+from chaosblink.recording.files import JOURNAL, ROUND, read_json_object
+from chaosblink.recording.readiness import Readiness
+from chaosblink.recording.round_facts import RoundFacts
+from chaosblink.recording.round_rules import RoundRules
+
+T0 = "t0"
+"""Stands for the moment of the fault in a list of what a checker needs. The other entries are names of files."""
+
+
+@dataclass
+class Round:
+    """A round as its files record it. `recording.files` says what each file holds."""
+
+    experiment: str
+    number: int
+    folder: Path
+    settings: RoundFacts = field(default_factory=lambda: RoundFacts())
+    """The content of round.json."""
+    operations: list[Operation] = field(default_factory=list)
+    """The operations of the timed clients."""
+    events: list[Event] = field(default_factory=list)
+    final_reads: list[FinalRead] = field(default_factory=list)
+    event_reads: list[EventRead] = field(default_factory=list)
+    applications: list[Operation] = field(default_factory=list)
+    """The writes of the stock clients."""
+    sessions: list[Operation] = field(default_factory=list)
+    metrics: list[Event] = field(default_factory=list)
+    restored: list[FinalRead] = field(default_factory=list)
+    transfers: list[Transfer] = field(default_factory=list)
+    load: list[dict[str, Any]] | None = None
+    """The load generator's requests; None if its file is missing, as it may be in a copy of a run."""
+    problems: dict[str, str] = field(default_factory=dict)
+    """Why a file cannot be used, by its name."""
+    patient: list[Operation] = field(default_factory=list)
+    """The writes of the patient paths. They are not timed, so `operations` and `paths` leave them out."""
+    excused: frozenset[str] = frozenset()
+    """The ids of operations to count as good when testing whether a slow machine explains a broken promise."""
+    stock_written: list[Operation] = field(default_factory=list)
+    """The stock clients' acknowledged writes that we looked for on the servers. `final_reads` has those found."""
+    arrivals: list[Arrival] = field(default_factory=list)
+    """Locust's people, if they arrived at a rate."""
+    readiness: Readiness | None = None
+    """The servers' state before and after the fault; None if it is missing or damaged."""
+    rules: RoundRules = field(default_factory=RoundRules)
+    """The rules of judgement that apply to this round."""
+
+    def outline(self) -> Round:
+        """Return the round without its large recordings. Of its events, only the faults and both ends stay."""
+        ends = (0, len(self.events) - 1)
+        return Round(
+            self.experiment,
+            self.number,
+            self.folder,
+            self.settings,
+            events=[event for index, event in enumerate(self.events) if event.kind == "fault" or index in ends],
+            problems=self.problems,
+            readiness=self.readiness,
+            rules=self.rules,
+        )
+
+    @property
+    def written(self) -> list[Operation]:
+        """Every write that the final reads are compared with, whichever client made it."""
+        return [*self.probed, *map(self.as_promised, self.stock_written)]
+
+    @property
+    def probed(self) -> list[Operation]:
+        """Every write of the round's own writers, timed or patient."""
+        return [op for op in (*map(self.as_promised, self.operations), *self.patient) if op.writes]
+
+    def as_promised(self, timed: Operation) -> Operation:
+        """Return a timed client's write, moved to the path of plain writes if only confirmed writes are promised.
+
+        A confirmed write waits until a replica has it, and a plain one does not.
+        """
+        store = store_of(timed.path)
+        is_plain = f"{store}/{CONFIRMED}" in self.settings.get("patient_paths", ())
+        return replace(timed, path=f"{store}/{PLAIN}") if is_plain else timed
+
+    @property
+    def component(self) -> str:
+        """The component under fault."""
+        return str(self.settings.get("component", ""))
+
+    @property
+    def one_set(self) -> bool:
+        """Whether no store has a second set."""
+        return bool(self.settings.get("one_set"))
+
+    @property
+    def with_logins(self) -> bool:
+        """Whether users logged in during the round."""
+        return bool(self.settings.get("under_load", True))
+
+    @property
+    def repeats(self) -> int | None:
+        """The number of the round that this one repeats; None for a planned round."""
+        return self.settings.get("repeats")
+
+    @cached_property
+    def t0(self) -> int | None:
+        """When the fault took effect (ns), None if the timeline has no such event."""
+        return next((event.at for event in self.faults("bitten")), None)
+
+    @property
+    def journal(self) -> dict[str, Any]:
+        """The Chaos Toolkit's journal, read on demand; empty if there is none."""
+        return read_json_object(self.folder / JOURNAL) if (self.folder / JOURNAL).is_file() else {}
+
+    @property
+    def hit_at(self) -> int:
+        """`t0` as an int, for checkers that list T0 among their needs."""
+        assert self.t0 is not None
+        return self.t0
+
+    def killed_at(self, instance: str) -> int:
+        """Return when the first fault killed this instance (ns), or t0 if it did not. Victims die one by one."""
+        deaths = {victim["instance"]: victim.get("gone_at") for victim in self.proof.get("victims", [])}
+        return deaths.get(instance) or self.hit_at
+
+    @property
+    def unsure(self) -> int:
+        """How much later than recorded the first fault may have hit (ns), as an agent's clock is only known roughly."""
+        bracket = self.proof.get("bracket") or {"earliest": 0, "latest": 0}
+        return int(bracket["latest"] - bracket["earliest"])
+
+    @property
+    def proof(self) -> dict[str, Any]:
+        """The proof that the first fault hit; empty if the timeline has none."""
+        return next((event.data.get("proof") for event in self.faults("bitten")), None) or {}
+
+    @property
+    def set_number(self) -> str:
+        """The set under fault: `2` for the selector `cache/master@2`. Without `@`, it is the round's `set`, or 1."""
+        named = str(self.settings.get("selector", "")).partition("@")[2].partition(":")[0]
+        return named or str(self.settings.get("set", "1"))
+
+    @property
+    def led(self) -> str:
+        """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
+        return str(self.settings.get("led") or BEHIND.get(self.component, self.component))
+
+    @property
+    def store(self) -> str:
+        """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
+        return f"{self.led}-{self.set_number}" if self.led == IN_SETS else self.led
+
+    @property
+    def reverted(self) -> int | None:
+        """When the last of the round's faults was reverted (ns), None if the timeline has no such event."""
+        return max((event.at for event in self.faults("reverted")), default=None)
+
+    @property
+    def undone_at(self) -> int | None:
+        """When we began to undo a fault that was held until the clients were served (ns); None for any other fault.
+
+        If the fault's time to live expired first, this is the time of that revert.
+        """
+        if (until := self.settings.get("held_until")) is None:
+            return None
+        return min([int(until), *(event.at for event in self.faults("reverted"))])
+
+    def faults(self, event: str) -> list[Event]:
+        """Return fault events by name, in order of time."""
+        return [known for known in self.events if known.kind == "fault" and known.data.get("event") == event]
+
+    def paths(self, focus: bool | None = None) -> list[str]:
+        """Return the paths of round.json. With `focus`, return only those in focus (True) or out of focus (False)."""
+        known = self.settings.get("paths", {})
+        return [name for name, path in known.items() if focus is None or bool(path.get("focus")) is focus]
+
+    def stores(self, which: str) -> list[str]:
+        """Return the stores that this round's clients write to, selected by `which`.
+
+        `which` is `under-fault`, `bystanders`, `all`, or a list of kinds such as `a,b`. The user's own application is
+        selected only by its name, such as `http-orders`.
+        """
+        if which.startswith(OWN_PATH):
+            return [which] if which in map(store_of, self.paths()) else []
+        written = sorted({store_of(path) for path in self.paths() if path != "login" and not path.startswith(OWN_PATH)})
+        if which not in ("under-fault", "bystanders", "all"):
+            return [store for store in written if store.partition("-")[0] in which.split(",")]
+        return [store for store in written if which == "all" or (store == self.store) == (which == "under-fault")]
+
+    def named(self, template: str) -> str:
+        """Fill in `{store}`, `{component}` and `{set}` in a path of promises.yaml."""
+        return template.format(store=self.store, component=self.component, set=self.set_number)
+
+    @property
+    def recorded_paths(self) -> list[str]:
+        """Return the paths with at least one recorded operation."""
+        return list(self._by_path)
+
+    def on(self, path: str) -> list[Operation]:
+        """Return a path's operations in the order of their start."""
+        return self._by_path.get(path, [])
+
+    @cached_property
+    def _by_path(self) -> dict[str, list[Operation]]:
+        return by_path(self.operations)
+
+    @cached_property
+    def clients(self) -> dict[str, Client]:
+        """The probers, stock clients and Locust by path. They decide availability, while `written` decides loss."""
+        paths = self.settings.get("paths", {})
+        return gathered(paths, self.operations, self.applications, self.load or (), self.excused, bool(self.arrivals))
+
+    def users_of(self, path: str) -> list[Client]:
+        """Return the clients that a promise about this path covers; for logins, that includes Locust."""
+        own = self.clients.get(path, Client(path, []))
+        return [own, self.clients[LOCUST]] if path == "login" and LOCUST in self.clients else [own]
+
+    def lacks(self, *needs: str) -> str:
+        """Return why the round cannot be judged: a needed file is unusable, or t0 is unknown. Empty if it can."""
+        if problems := [self.problems[name] for name in (ROUND, *needs) if name in self.problems]:
+            return "; ".join(dict.fromkeys(problems))
+        return "it was not recorded when the fault hit" if T0 in needs and self.t0 is None else ""

@@ -1,0 +1,67 @@
+"""Reads and writes the promises in a run's folder, so that a later change to a bound leaves its verdicts alone.
+
+`judgement.promises` defines and checks an entry, because users write the same entries in their own files.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from chaosblink.recording.files import ASKED_PROMISES, PROMISES, VERDICTS
+from chaosblink.system import text_files
+
+Entry = Mapping[str, Any]
+"""One promise, with the fields of `judgement.promises.Promise` as its keys."""
+
+
+def own_file(run: Path) -> Path | None:
+    """Return the file with the promises that a run was first judged by; None if it has none yet."""
+    return run / PROMISES if (run / PROMISES).exists() else None
+
+
+def asked_file(run: Path) -> Path | None:
+    """Return the file with other promises that the user has asked for; None if the run's own apply."""
+    return run / ASKED_PROMISES if (run / ASKED_PROMISES).exists() else None
+
+
+def asked_from(run: Path) -> str:
+    """Return the name of the user's file from which the other promises came; empty if the run's own apply."""
+    file = asked_file(run)
+    return str(text_files.read_json(file)["source"]) if file else ""
+
+
+def write_own(run: Path, entries: Sequence[Entry]) -> None:
+    """Store a run's own promises."""
+    _write(run / PROMISES, {"promises": entries})
+
+
+def write_asked(run: Path, entries: Sequence[Entry], source: Path) -> None:
+    """Store the promises of the user's file `source` beside a run's own."""
+    _write(run / ASKED_PROMISES, {"source": str(source), "promises": entries})
+
+
+def remove_asked(run: Path) -> None:
+    """Let a run's own promises apply again."""
+    (run / ASKED_PROMISES).unlink(missing_ok=True)
+
+
+def _write(file: Path, content: Mapping[str, Any]) -> None:
+    text_files.write_text(file, json.dumps(content, indent=1, ensure_ascii=False) + "\n")
+
+
+def upgraded(entry: Entry) -> dict[str, Any]:
+    """Return a stored promise in today's shape. Hosts once had the cluster's bound, and a reason began with its key."""
+    key = re.match(r"[\w.-]*(?:back|redundant)_within", entry["reason"])
+    return {"on_hosts": entry.get("in_cluster"), "bound_key": key and key[0], **entry}
+
+
+def bounds_in_verdicts(run: Path) -> dict[str, float | None]:
+    """Return each promise's bound by its id, for a run that has stored its verdicts but not its promises."""
+    try:
+        return {verdict["promise"]: verdict["bound"] for verdict in text_files.read_json(run / VERDICTS)}
+    except (text_files.FileError, LookupError, TypeError):
+        return {}
