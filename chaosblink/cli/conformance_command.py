@@ -218,8 +218,9 @@ def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
 def _with_rules(file: Path) -> Parts:
     """Return only the entries that have rules, so that no other server or secret is touched."""
     from chaosblink import components
-    from chaosblink.conformance.live import RULES_OFF, rules_of
+    from chaosblink.conformance.live import rules_of
     from chaosblink.platforms.file import platform_file
+    from chaosblink.platforms.file.file_schema import RULES_OFF
 
     parts = platform_file.read(file, only_read=True)
     if not (kinds := [kind for kind in parts if rules_of(components.KNOWN[kind])]):

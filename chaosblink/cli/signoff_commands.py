@@ -326,7 +326,7 @@ def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[
 def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[str]:
     """Return a line for each difference between the chart at hand and the one that was tested."""
     from chaosblink.conformance.charts import identity
-    from chaosblink.conformance.charts.helm import Chart
+    from chaosblink.conformance.charts.renderer import Chart
 
     if not scope.chart:
         return ["OTHER CHART: the signature names none, because its run installed no chart"]

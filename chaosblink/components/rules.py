@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable, Container, Iterable, Mapping
-from concurrent.futures import Future, wait
-from contextlib import suppress
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from chaosblink.components import passwords
+from chaosblink.components.shared_calls import SharedCalls
 from chaosblink.instances import ENDPOINT, Instance, one_line
 from chaosblink.recording.rule_results import LOSS as LOSS
 from chaosblink.recording.rule_results import SILENT as SILENT
@@ -116,88 +111,6 @@ def rule(
 ) -> Callable[[Callable[[Servers], Found]], Rule]:
     """Turn a function that yields what is wrong into a rule."""
     return lambda check: Rule(name, question, title, effect, fix, experiment, check, step)
-
-
-_TICK_S = 0.05
-_HELD_UP_S = 0.3
-"""A question that fails while this process loses so many seconds may have timed out through no fault of the server."""
-_MOST_EXTRA_S = 30.0
-"""The seconds by which a busy machine may extend the time for all answers."""
-
-
-def _queued_s(thread: int) -> float:
-    """Return how long one of our threads has waited for a core; 0 if it has ended, or the system is not Linux."""
-    with suppress(OSError):
-        return int(Path(f"/proc/self/task/{thread}/schedstat").read_bytes().split()[1]) / 1e9
-    return 0.0
-
-
-class SharedCalls:
-    """Runs each distinct call once, in a daemon thread, so that a hung server cannot hold up the command.
-
-    Time in which this process is held up does not count against the servers. The thread that made it notes how late
-    it wakes, and the kernel tells how long the calls have waited for a core.
-    """
-
-    def __init__(self, within_s: float) -> None:
-        self._deadline = time.monotonic() + within_s
-        self._lock = threading.Lock()
-        self._started: dict[tuple[Any, ...], Future[Any]] = {}
-        self._owner, self._last_tick = threading.get_ident(), (time.monotonic(), 0.0)
-        self._excused_s, self._asking = 0.0, set[int]()
-
-    def _lost_s(self) -> float:
-        at, lost = self._last_tick
-        return lost + max(0, time.monotonic() - at - 2 * _TICK_S)
-
-    def fairly(self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1) -> T:
-        """Call a function, and retry it up to twice if it fails while this process is held up."""
-        began, thread = time.monotonic(), threading.get_native_id()
-        self._asking.add(thread)
-        for _ in range(2):
-            excused_from = self._lost_s() + _queued_s(thread) + _HELD_UP_S
-            try:
-                if is_answer(result := function(*arguments)) or self._lost_s() + _queued_s(thread) < excused_from:
-                    self._excuse(_queued_s(thread))
-                    return result
-            except Exception:  # client libraries raise their own types
-                if self._lost_s() + _queued_s(thread) < excused_from:
-                    raise
-            self._excuse(time.monotonic() - began)
-        return function(*arguments)
-
-    def _excuse(self, seconds: float) -> None:
-        with self._lock:
-            self._excused_s = max(self._excused_s, seconds)
-
-    def _left_s(self) -> float:
-        if (left := self._deadline + passwords.longest_wait_s() - time.monotonic()) > 0:
-            return left
-        queued_s = max(map(_queued_s, self._asking.copy()), default=0)
-        return left + min(_MOST_EXTRA_S, self._lost_s() + self._excused_s + queued_s)
-
-    def start(self, function: Callable[..., T], *arguments: Any) -> Future[T]:
-        def call() -> None:
-            try:
-                future.set_result(function(*arguments))
-            except Exception as error:  # client libraries raise their own types
-                future.set_exception(error)
-
-        future: Future[T] = Future()
-        with self._lock:
-            if (first := self._started.setdefault((function, *arguments), future)) is future:
-                threading.Thread(target=call, daemon=True).start()
-        return first
-
-    def result(self, future: Future[T], extra_s: float = 0) -> T:
-        is_owner = threading.get_ident() == self._owner
-        while not future.done():
-            if (left := self._left_s() + extra_s) <= 0:
-                raise TimeoutError("no answer in time")
-            wait([future], min(left, _TICK_S) if is_owner else left)
-            if is_owner:
-                self._last_tick = time.monotonic(), self._lost_s()
-        return future.result()
 
 
 @dataclass(eq=False)

@@ -23,13 +23,14 @@ from chaosblink.components.rules import (
     Risk,
     Rule,
     Servers,
-    SharedCalls,
     Unexamined,
 )
 from chaosblink.components.server import Server
+from chaosblink.components.shared_calls import SharedCalls
 from chaosblink.conformance.members_rule import members_rule
 from chaosblink.discovery.members import cluster_id, discovery_of
 from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.recording.rule_results import (
     FAIL,
     NOT_CHECKED,
@@ -43,8 +44,6 @@ from chaosblink.recording.rule_results import (
 )
 from chaosblink.system import plugins
 
-RULES_OFF = "rules_off"
-"""The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
 NO_ANSWER = "no server answers"
 WITHIN_S = 2 * PATIENCE_S + 1
 """Seconds for all answers: one timeout for the servers' roles, and one for the rules' own questions."""

@@ -1,4 +1,9 @@
-"""The conformance rule that names the members which a platform file lacks. It appears only when it objects."""
+"""The conformance rule `KIND-members`: the platform file must list every server that belongs to the cluster.
+
+All other rules read only the servers that the user has listed. If the cluster has a further member, that one could be
+promoted, and their verdict would not cover it. So this rule asks the servers for their own list, such as Raft's voters,
+and compares it with the file. A user who leaves servers out on purpose states their number in the key `unlisted`.
+"""
 
 from __future__ import annotations
 
@@ -8,21 +13,37 @@ from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, Rule, Se
 from chaosblink.discovery.members import compare_members
 
 
-def members_rule(kind: str, title: str, experiment: str, check: Callable[[Servers], Found] | None = None) -> Rule:
-    """Return a component's rule. Its words also fit `--from`, which lists the servers without a file."""
-    effect = "a server that was not read may take over, or may be unable to"
-    fix = "list it in a platform file, or count it in `unlisted` there if it never takes over"
+def _check_members(servers: Servers) -> Found:
+    """Yield a message if the file lacks members. Otherwise raise NotApplicable, so that the rule is not shown."""
+    has_platform_file = bool(servers.parts)
+    if not has_platform_file or servers.is_endpoint:  # a managed service shows only one address
+        raise NotApplicable
+    answering = [server for server, answer in servers.answers.items() if answer.role]
+    mismatch = compare_members(servers.component, answering)
+
+    # Behind NAT, a listed server calls itself by another address. It then appears in both lists, and is not missing.
+    missing = len(mismatch.unlisted) - len(mismatch.unmatched)
+    if missing <= servers.unlisted:
+        raise NotApplicable
+    names = ", ".join(map(str, mismatch.unlisted))
+    if mismatch.unmatched:  # we know how many are missing, but not which
+        yield f"the list of servers lacks {missing} of {names}"
+    else:
+        yield f"the list of servers lacks {names}"
+
+
+def members_rule(kind: str, title: str, experiment: str, check: Callable[[Servers], Found] = _check_members) -> Rule:
+    """Return the rule for one kind of server, which sentences call `title`.
+
+    The `experiment` would prove a failover of these servers. A product with a better source of members passes its
+    own `check`.
+    """
     return Rule(
-        f"{kind}-members", TAKEOVER, f"Every {title} server is listed", effect, fix, experiment, check or _members
+        name=f"{kind}-members",
+        question=TAKEOVER,
+        title=f"Every {title} server is listed",
+        effect="a server that was not read may take over, or may be unable to",
+        fix="list it in a platform file, or count it in `unlisted` there if it never takes over",
+        experiment=experiment,
+        check=check,
     )
-
-
-def _members(servers: Servers) -> Found:
-    if not servers.parts or servers.is_endpoint:
-        raise NotApplicable
-    unlisted, unmatched = compare_members(
-        servers.component, [one for one, said in servers.answers.items() if said.role]
-    )
-    if (surplus := len(unlisted) - len(unmatched)) <= servers.unlisted:
-        raise NotApplicable
-    yield f"the list of servers lacks {f'{surplus} of ' if unmatched else ''}{', '.join(map(str, unlisted))}"

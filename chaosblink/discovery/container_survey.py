@@ -11,15 +11,16 @@ from functools import cached_property
 from typing import NamedTuple
 
 from chaosblink import components
-from chaosblink.components import signs
+from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
 from chaosblink.components.signs import Door, Signs, Told
+from chaosblink.discovery.recognition import server_kind, signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.platforms.hosts import accounts, engine
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.shell import Shell
 
-IN_FRONT = re.compile(f"{signs.IN_FRONT.pattern}|nginx|traefik|envoy")
+IN_FRONT = re.compile(f"{PROXY_OR_EXPORTER.pattern}|nginx|traefik|envoy")
 NO_SERVER = re.compile(r"^(\S*/)?(etcd|consul|zookeeper|haproxy|nginx|confd)\b|^\S+ (agent|proxy)\b|exporter")
 """Commands of programs that often share the image of a server."""
 LOOK = r"""
@@ -62,14 +63,14 @@ class RunningContainer:
     @property
     def is_in_front(self) -> bool:
         program = self.own_command.partition(" ")[0]
-        return bool(IN_FRONT.search(f"{signs.image_name(self.image)} {self.told['Path']} {program}"))
+        return bool(IN_FRONT.search(f"{image_name(self.image)} {self.told['Path']} {program}"))
 
     @property
     def kind(self) -> str:
         """The kind of server that its image and its command suggest."""
         if self.is_in_front or NO_SERVER.search(self.own_command) or NO_SERVER.search(self.command):
             return ""
-        return signs.kind_of(self.image, self.command, self.ports)
+        return server_kind(self.image, self.command, self.ports)
 
     @property
     def passes_on(self) -> bool:
@@ -127,7 +128,7 @@ class RunningContainer:
     def secrets(self, known: Signs) -> Iterator[tuple[str, str]]:
         """Yield the source and the value of each password that it may have for its clients."""
         variables = engine.variables(self.told)
-        named = [known.variables, *(each for product in known.products for each in product.variables.values())]
+        named = [known.variables, *(each for product in known.installers for each in product.variables.values())]
         for name in dict.fromkeys(name for each in named for name in each.get("password", ()) if variables.get(name)):
             if value := self._read(variables[name]) if name.endswith("_FILE") else variables[name]:
                 yield f"container:{name}", value
@@ -137,7 +138,7 @@ class RunningContainer:
 
     def _suspected(self) -> list[str]:
         """Return the kinds of server whose programs it runs; failing that, the kind that it looks like."""
-        running = [kind for kind, known in signs.every().items() if self._runs(known)]
+        running = [kind for kind, known in signs_by_kind().items() if self._runs(known)]
         return running or ([self.kind] if self.kind and not self.passes_on else [])
 
     def _runs(self, known: Signs) -> bool:

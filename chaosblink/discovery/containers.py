@@ -124,7 +124,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
     if hosts:
         yield _line("service", _text(hosts[0]) if len(hosts) == 1 else json.dumps(hosts), comment)
     variables = engine.variables(first.found.told)
-    product = known.product_of(first.found.image, f"{first.found.command}\n{first.found.commands}", variables)
+    product = known.installer_of(first.found.image, f"{first.found.command}\n{first.found.commands}", variables)
     has = {
         value: name
         for value, candidates in known.variables_of(product, kind).items()
@@ -142,7 +142,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
         yield _line(ACCOUNT, f"{{{sources}}}", comment)
     if entry.has_data:
         deciding = by_kind.get(server.elected_by, members)
-        yield from _back_within(deciding, Guess(str(product.waits_s), product.name))
+        yield from _back_within(deciding, Guess(str(product.failover_wait_s), product.name))
     if server.elected_by and server.elected_by not in by_kind:
         yield _comment(
             f"It cannot be tested without its {server.elected_by}. Add: {server.elected_by}: {{containers: [...]}}"

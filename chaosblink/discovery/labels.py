@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from chaosblink.platforms.kubernetes.api import Json
+
 CHANGING = re.compile("hash$|version$|chart$|active$|sealed$|initialized$|standby$|pod-name$|pod-index$")
 """Labels that change with an upgrade or a failover."""
 FOLLOWERS = ("replica", "slave", "standby")
@@ -15,3 +17,19 @@ READS = re.compile(r"-(ro|r|repl|replicas?|read|readonly|standbys?|slaves?)$")
 """Services with such names lead to servers that refuse writes."""
 LOGIN_PORTS = (3000,)
 """The ports of a login page that runs in pods of its own."""
+
+
+def labels(resource: Json) -> dict[str, str]:
+    """Return the labels of a pod or any other object."""
+    return dict(resource["metadata"].get("labels") or {})
+
+
+def selects(service: Json, pod: Json) -> bool:
+    """Return whether a Service has a selector that matches a pod."""
+    selector = service["spec"].get("selector")
+    return bool(selector) and selector.items() <= labels(pod).items()
+
+
+def is_stable(key: str, value: str) -> bool:
+    """Return whether a label survives upgrades and failovers."""
+    return not CHANGING.search(key) and value not in ROLES

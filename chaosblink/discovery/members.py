@@ -5,7 +5,6 @@ A product takes part with a module `discovery` in its folder, which fits `Produc
 
 from __future__ import annotations
 
-import importlib
 import ipaddress
 import re
 import ssl
@@ -13,7 +12,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from chaosblink import components
@@ -22,6 +20,7 @@ from chaosblink.components.entry import Url
 from chaosblink.components.server import PATIENCE_S, Server
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, authority, one_line
+from chaosblink.system import plugins
 from chaosblink.system.environment import CALLERS
 
 if TYPE_CHECKING:
@@ -78,30 +77,38 @@ class ProductDiscovery(Protocol):
 
 
 def discovery_of(kind: str) -> ProductDiscovery | None:
-    """Return the discovery of a component's store; None if it has none."""
-    module = f"chaosblink.products.{components.store_for(kind)}.discovery"
-    try:
-        found: Any = find_spec(module) and importlib.import_module(module)
-    except ModuleNotFoundError:  # a plug-in's store has no folder here
-        return None
-    return found
+    """Import and return the discovery for a kind of server; None if its store has registered none."""
+    store = components.store_for(kind)
+    return plugins.load("discovery", store) if store in plugins.installed("discovery") else None
 
 
-def compare_members(servers: Server, answering: list[Instance]) -> tuple[list[Member], list[Instance]]:
-    """Return the members that match no listed server, and the listed servers that match no member.
+class Mismatch(NamedTuple):
+    """Where a cluster's own list of members differs from the platform file. Behind NAT, a server may be in both."""
 
-    Behind NAT, one server may be in both lists. Both are empty if the servers do not tell.
-    """
+    unlisted: list[Member]
+    """The members that match no server of the file."""
+    unmatched: list[Instance]
+    """The servers of the file that match no member."""
+
+
+def compare_members(servers: Server, answering: list[Instance]) -> Mismatch:
+    """Ask the `answering` servers for their members, and compare with the file. If they do not tell, all is equal."""
     with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
-        if (product := discovery_of(servers.name)) and (known := product.members(servers, answering)):
-            listed, unlisted = list(servers.instances()), []
-            for member in sorted(known, key=lambda each: each.name not in {one.name for one in listed}):
-                if fitting := [one for one in listed if member.is_listed_as(one)]:
-                    listed.remove(min(fitting, key=lambda one: (one.name != member.name, one not in answering)))
-                else:
-                    unlisted.append(member)
-            return unlisted, listed
-    return [], []
+        if (discovery := discovery_of(servers.name)) and (members := discovery.members(servers, answering)):
+            return _pair_off(members, servers.instances(), answering)
+    return Mismatch([], [])
+
+
+def _pair_off(members: list[Member], listed: list[Instance], answering: list[Instance]) -> Mismatch:
+    """Pair each member with one listed server, and return the rest. Prefer equal names, then answering servers."""
+    unlisted, unmatched = [], list(listed)
+    listed_names = {server.name for server in listed}
+    for member in sorted(members, key=lambda each: each.name not in listed_names):
+        if fitting := [server for server in unmatched if member.is_listed_as(server)]:
+            unmatched.remove(min(fitting, key=lambda server: (server.name != member.name, server not in answering)))
+        else:
+            unlisted.append(member)
+    return Mismatch(unlisted, unmatched)
 
 
 def cluster_id(servers: Server, instance: Instance) -> str:

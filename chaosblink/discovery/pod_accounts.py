@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from chaosblink import components
 from chaosblink.components.entry import CA
-from chaosblink.components.signs import ContainerFacts, Variables, every
-from chaosblink.discovery.pod_services import labels
+from chaosblink.components.installers import Variables
+from chaosblink.components.signs import ContainerFacts
+from chaosblink.discovery.labels import labels
+from chaosblink.discovery.pod_group import PodGroup
+from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.platforms.kubernetes.api import Json
-
-if TYPE_CHECKING:
-    from chaosblink.discovery.pods import PodGroup
 
 Entry = dict[str, Any]
 Notes = dict[str, str]
@@ -28,7 +28,7 @@ class Key(NamedTuple):
 
 def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
     """Return the keys of an entry that say how to log in to the server in a container, and comments on them."""
-    variables = found.signs.variables_of(found.product, found.kind)
+    variables = found.signs.variables_of(found.installer, found.kind)
     declared = components.entry_of(found.kind)
     account = (*declared.account, *declared.optional_account)
     files = {name: file for name in account if (file := _injected(found.pods[0], box, variables.get(name, ())))}
@@ -38,7 +38,7 @@ def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
     plain = {name: value for name, value in sources.items() if isinstance(value, str)}
     secret, note = ("", "") if "password" in files else _account(found, box, held)
     entry: Entry = {"secret": secret} if secret else {}
-    notes = {"secret": "; ".join(filter(None, (note, found.product.advice)))}
+    notes = {"secret": "; ".join(filter(None, (note, found.installer.account_comment)))}
     wanted = [name for name in held if name in account]
     keys = {name: held[name].key if held[name].secret == secret else "/".join(held[name]) for name in wanted}
     if keys := {name: key for name, key in keys.items() if key != name} | files:
@@ -46,11 +46,11 @@ def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
     name, _, port = service.partition(":")
     inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
     seen = ContainerFacts(
-        found.product, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
+        found.installer, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
     )
     for key, guess in found.signs.settings(seen).items():
         entry[key], notes[key] = guess
-    if CA not in seen.held and found.signs.uses_tls(seen):
+    if CA not in seen.account_keys and found.signs.uses_tls(seen):
         notes["secret"] += "; add ca.crt, because the servers use TLS"
     return entry, notes
 
@@ -59,11 +59,11 @@ def _account(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str
     """Return the Secret with the account, and a comment; add the keys that it provides to `held`."""
     declared, signs, existing = components.entry_of(found.kind), found.signs, found.around.secrets
     needed = declared.account
-    if "password" in held and not found.product.secrets:
+    if "password" in held and not found.installer.secret_patterns:
         maybe = f"a guess: remove secret and keys if the {components.KNOWN[found.kind].title}s need no password"
         return held["password"].secret, maybe if signs.usually_has_no_account else ""
-    name = labels(found.pods[0]).get((*found.product.installation, "")[0], "")
-    patterns = [pattern.format(name=name) for pattern in found.product.secrets]
+    name = labels(found.pods[0]).get((*found.installer.installation_labels, "")[0], "")
+    patterns = [pattern.format(name=name) for pattern in found.installer.secret_patterns]
     if existing is None and patterns and "*" not in patterns[0]:
         return patterns[0], "a guess: you may not list Secrets"
     own = f"chaosblink-{found.kind}"
@@ -82,10 +82,13 @@ def _account(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str
             return ranked[0], "a guess: the servers load it" if pattern in loaded else ""
     if "password" in held:
         return held["password"].secret, ""
-    if signs.usually_has_no_account or not needed or (found.product.name and not declared.needs_account):
+    if signs.usually_has_no_account or not needed or (found.installer.name and not declared.needs_account):
         return "", ""
     remove = "" if declared.needs_account else ", or remove this line if there is none"
-    return own, f"a Secret with {', '.join((*needed, *found.product.account))}: create it, or name yours{remove}"
+    return (
+        own,
+        f"a Secret with {', '.join((*needed, *found.installer.extra_account_keys))}: create it, or name yours{remove}",
+    )
 
 
 def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, Key]:
@@ -114,7 +117,7 @@ def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
     It goes before a Secret, as in the start scripts of Bitnami's images.
     """
     annotations = pod["metadata"].get("annotations") or {}
-    files = [file for each in every().values() for file in each.injected_files(annotations)]
+    files = [file for each in signs_by_kind().values() for file in each.injected_files(annotations)]
     values = {each["name"]: each.get("value") for each in box.get("env") or []}
     named = [file for file in files if str(file) in map(values.get, names)]
     is_first = box is pod["spec"]["containers"][0]  # a sidecar, such as a Sentinel, may have another password

@@ -3,26 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import TYPE_CHECKING
 
-from chaosblink.components.signs import IN_FRONT, image_name
-from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES
+from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
+from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES, labels, selects
+from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.platforms.file.label_selectors import selects as matches
 from chaosblink.platforms.kubernetes.api import Json
-
-if TYPE_CHECKING:
-    from chaosblink.discovery.pods import PodGroup
-
-
-@dataclass(frozen=True, slots=True)
-class Surroundings:
-    """The pods and EndpointSlices of a namespace, and the keys of its Secrets (None if they may not be read)."""
-
-    pods: list[Json] = field(default_factory=list)
-    slices: list[Json] = field(default_factory=list)
-    secrets: dict[str, list[str]] | None = None
 
 
 class Leads(IntEnum):
@@ -43,18 +30,9 @@ GUESSES = {
 }
 
 
-def labels(one: Json) -> dict[str, str]:
-    return dict(one["metadata"].get("labels") or {})
-
-
-def selects(service: Json, pod: Json) -> bool:
-    selector = service["spec"].get("selector")
-    return bool(selector) and selector.items() <= labels(pod).items()
-
-
 def in_front(box: Json) -> bool:
     """Return whether a container is a pooler, a proxy or an exporter."""
-    return bool(IN_FRONT.search(f"{box['name']} {image_name(box.get('image', ''))}"))
+    return bool(PROXY_OR_EXPORTER.search(f"{box['name']} {image_name(box.get('image', ''))}"))
 
 
 def way_in(found: PodGroup) -> tuple[str, str]:
@@ -98,7 +76,7 @@ def pooling(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int
 
 def login_page(found: PodGroup) -> tuple[str, str]:
     """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
-    marks, first = found.product.login_page, found.product.installation[:1]
+    marks, first = found.installer.login_page_selector, found.installer.installation_labels[:1]
     own = {key: labels(found.pods[0]).get(key) for key in first}.items()
     pods = [pod for pod in found.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
     for service in found.services if pods else ():
@@ -162,9 +140,11 @@ def _pooler(pod: Json, found: PodGroup) -> Leads | None:
     """Return how sure it is that a pooler writes to these servers; None if it does not."""
     if set(labels(pod).values()) & set(FOLLOWERS):
         return None
-    if found.product.installation and _related(pod, found):
+    if found.installer.installation_labels and _related(pod, found):
         return Leads.TO_THEIR_POOLER
-    belongs_elsewhere = found.product.installation and set(found.product.installation) <= set(labels(pod))
+    belongs_elsewhere = found.installer.installation_labels and set(found.installer.installation_labels) <= set(
+        labels(pod)
+    )
     return None if belongs_elsewhere else Leads.TO_A_POOLER
 
 
@@ -172,7 +152,7 @@ def _related(one: Json, found: PodGroup) -> bool:
     """Return whether a Service or pooler has the labels of these servers' installation."""
     theirs = labels(one) | (one["spec"].get("selector") or {})
     servers = labels(found.pods[0])
-    keys = found.product.installation or [key for key in theirs if theirs[key] not in ROLES]
+    keys = found.installer.installation_labels or [key for key in theirs if theirs[key] not in ROLES]
     return bool(keys) and all(theirs.get(key) == servers.get(key) for key in keys)
 
 

@@ -4,28 +4,19 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
 
 from chaosblink import components
-from chaosblink.components import signs
-from chaosblink.components.signs import UNKNOWN_INSTALLER, Installer, Signs
+from chaosblink.components.installers import UNKNOWN_INSTALLER, Installer
+from chaosblink.components.signs import Signs
 from chaosblink.discovery import pod_accounts as accounts
 from chaosblink.discovery import server_proposals
-from chaosblink.discovery.labels import CHANGING, ROLES
-from chaosblink.discovery.pod_services import (
-    Surroundings,
-    has_direct_way,
-    in_front,
-    labels,
-    login_page,
-    pooler_of,
-    pooling,
-    selects,
-    way_in,
-)
+from chaosblink.discovery.labels import labels, selects
+from chaosblink.discovery.pod_group import NamespaceObjects, PodGroup
+from chaosblink.discovery.pod_services import has_direct_way, in_front, login_page, pooler_of, pooling, way_in
+from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.label_selectors import selects as selector_selects
 from chaosblink.platforms.file.place_keys import files_in_pod
@@ -33,88 +24,11 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 
 
-@dataclass(frozen=True, slots=True)
-class PodGroup:
-    """Servers of one kind that belong together, with the Services of their namespace."""
-
-    kind: str
-    port: int
-    owner: str
-    """Kind and name of what manages their pods."""
-    pods: list[Json]
-    services: list[Json]
-    product: Installer = UNKNOWN_INSTALLER
-    container: str = ""
-    around: Surroundings = field(default_factory=Surroundings)
-
-    @property
-    def namespace(self) -> str:
-        return str(self.pods[0]["metadata"]["namespace"])
-
-    @property
-    def signs(self) -> Signs:
-        return components.KNOWN[self.kind].signs()
-
-    def entry(self) -> dict[str, Any]:
-        """Return their entry in the description."""
-        return self.proposal()[0]
-
-    def proposal(self) -> tuple[dict[str, Any], dict[str, str]]:
-        """Return their entry, and comments on its keys."""
-        entry: dict[str, Any] = {"namespace": self.namespace}
-        notes, boxes = {}, self.pods[0]["spec"]["containers"]
-        box = next((each for each in boxes if each["name"] == self.container), boxes[0])
-        entry["selector"], notes["selector"] = self.selector()
-        if self.port != components.KNOWN[self.kind].port:
-            entry["port"] = self.port
-        if len(boxes) > 1 and [each for each in boxes if self.port in _declared(each)] != [box]:
-            entry["container"] = box["name"]
-        declared = components.entry_of(self.kind)
-        if declared.has_service:
-            service, notes["service"] = way_in(self)
-            entry |= {"service": service} if service else {}
-        if declared.account_of:
-            return entry, notes
-        page, notes["login_service"] = login_page(self)
-        entry |= {"login_service": page} if page else {}
-        own, theirs = accounts.proposal(self, box, entry.get("service", ""))
-        if waits := self.product.waits_s:
-            own["back_within"] = f"{2 * waits}s"
-            theirs["back_within"] = f"a guess: by default, it waits for up to {waits} s before it fails over"
-        return entry | own, notes | theirs
-
-    def selector(self) -> tuple[str, str]:
-        """Return a selector for exactly these pods, whatever their roles, and a comment."""
-        common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
-        stable = {key: value for key, value in sorted(common.items()) if _stays(key, value)}
-        chosen = {key: common[key] for key in (*self.product.installation, *self.product.servers) if key in common}
-        whole = [each["spec"]["selector"] for each in self.services if all(selects(each, pod) for pod in self.pods)]
-        chosen = chosen or min((each for each in whole if each.items() <= stable.items()), key=len, default=stable)
-        terms = [f"{key}={value}" for key, value in sorted(chosen.items())]
-        strangers = []
-        for other in (pod for pod in self.around.pods if pod not in self.pods):
-            if terms and selector_selects(",".join(terms), labels(other)):
-                terms += (apart := list(self._apart(other, stable))[:1])
-                strangers += [] if apart else [other["metadata"]["name"]]
-        return ",".join(terms), f"a guess: it also selects {', '.join(strangers)}" if strangers else ""
-
-    def _apart(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
-        """Yield terms that select these pods and not the other."""
-        yield from (f"{key}={value}" for key, value in stable.items() if labels(other).get(key) != value)
-        for key, value in sorted(labels(other).items()):
-            if _stays(key, value) and all(labels(pod).get(key) != value for pod in self.pods):
-                yield f"{key}!={value}"
-
-
-def _stays(key: str, value: str) -> bool:
-    return not CHANGING.search(key) and value not in ROLES
-
-
 def described(api: Api) -> str:
     """Return the cluster's servers as YAML with comments; PlatformError if there are none. Changes nothing."""
     found = servers(api)
     if not found:
-        ports = ", ".join(map(str, _kinds_by_port(signs.every())))
+        ports = ", ".join(map(str, _kinds_by_port(signs_by_kind())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
     judged = list(with_reasons_to_omit(found))
@@ -125,16 +39,47 @@ def described(api: Api) -> str:
     return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
 
 
+def proposed_entry(group: PodGroup) -> dict[str, Any]:
+    """Return a group's entry for the platform file."""
+    return _entry_and_comments(group)[0]
+
+
+def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return a group's entry, and a comment for each of its keys."""
+    entry: dict[str, Any] = {"namespace": group.namespace}
+    comments, boxes = {}, group.pods[0]["spec"]["containers"]
+    box = next((each for each in boxes if each["name"] == group.container), boxes[0])
+    entry["selector"], comments["selector"] = group.selector()
+    if group.port != components.KNOWN[group.kind].port:
+        entry["port"] = group.port
+    if len(boxes) > 1 and [each for each in boxes if group.port in _declared(each)] != [box]:
+        entry["container"] = box["name"]
+    declared = components.entry_of(group.kind)
+    if declared.has_service:
+        service, comments["service"] = way_in(group)
+        entry |= {"service": service} if service else {}
+    if declared.account_of:  # a pooler uses the account of its database
+        return entry, comments
+    page, comments["login_service"] = login_page(group)
+    entry |= {"login_service": page} if page else {}
+    account, account_comments = accounts.proposal(group, box, entry.get("service", ""))
+    entry, comments = entry | account, comments | account_comments
+    if wait_s := group.installer.failover_wait_s:
+        entry["back_within"] = f"{2 * wait_s}s"
+        comments["back_within"] = f"a guess: by default, it waits for up to {wait_s} s before it fails over"
+    return entry, comments
+
+
 def with_reasons_to_omit(found: list[PodGroup]) -> Iterator[tuple[PodGroup, str]]:
     """Yield all servers and their poolers, each with the reason to leave them out of the file, or with none."""
     taken: dict[str, PodGroup] = {}
     for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
-        yield each, (why := _left_out(each, each.entry(), taken, found))
+        yield each, (why := _left_out(each, proposed_entry(each), taken, found))
         if not why:
             taken[each.kind] = each
             if each.signs.pooler and (pooler := _pooler(each)):
                 optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
-                yield pooler, optional or _left_out(pooler, pooler.entry(), taken, found)
+                yield pooler, optional or _left_out(pooler, proposed_entry(pooler), taken, found)
 
 
 def _pending(api: Api, one: PodGroup) -> Iterator[str]:
@@ -166,8 +111,8 @@ def _beside(taken: dict[str, PodGroup], found: list[PodGroup]) -> Iterator[tuple
 
 def _paragraph(one: PodGroup, left_out: str) -> list[str]:
     """Return the lines of an entry, as comments if there is a reason to leave it out."""
-    entry, notes = one.proposal()
-    product = f" ({one.product.name})" if one.product.name else ""
+    entry, notes = _entry_and_comments(one)
+    product = f" ({one.installer.name})" if one.installer.name else ""
     text = [f"{one.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
     if left_out:
         text = [f"# {line}" for line in (f"Left out, because {left_out}.", *text)]
@@ -239,12 +184,12 @@ def servers_below(api: Api, root: str) -> list[PodGroup]:
 
 def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[PodGroup]:
     groups: dict[tuple[str, int, str, str], list[tuple[Json, Installer, str]]] = defaultdict(list)
-    known = signs.every()
-    products = [product for each in known.values() for product in each.products if product.marks]
+    known = signs_by_kind()
+    products = [product for each in known.values() for product in each.installers if product.selector]
     # A Node owns the control plane's pods.
     for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
-        product = next((each for each in products if selector_selects(each.marks, labels(pod))), UNKNOWN_INSTALLER)
-        installation = ",".join(labels(pod).get(key, "") for key in product.installation) or _owner(pod)
+        product = next((each for each in products if selector_selects(each.selector, labels(pod))), UNKNOWN_INSTALLER)
+        installation = ",".join(labels(pod).get(key, "") for key in product.installation_labels) or _owner(pod)
         selecting = [each for each in services if selects(each, pod)]
         for kind, port, container in _listeners(pod, product, selecting, known):
             groups[kind, port, product.name, installation].append((pod, product, container))
@@ -253,7 +198,7 @@ def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Jso
     slices = _optional(api, f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
     secrets = _optional(api, f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type!=helm.sh/release.v1")
     keys = None if secrets is None else {each["metadata"]["name"]: list(each.get("data") or {}) for each in secrets}
-    around = Surroundings(pods, slices or [], keys)
+    around = NamespaceObjects(pods, slices or [], keys)
     for (kind, port, _, _), members in groups.items():
         own, (_, product, container) = [member[0] for member in members], members[0]
         yield PodGroup(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import textwrap
 from dataclasses import dataclass
-from typing import NamedTuple
 
 import click
 
+from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report.readiness import COLOURS, Readiness, _wrapped, printable
 from chaosblink.report.verdict_view import counted
 from chaosblink.system.terminal import is_verbose
 
-START, FAIL_OVER, VALUES = "Will it start?", "Will it fail over, and lose nothing?", "Do my values do anything?"
 CLEAN = "CLEAN"
 _ANSWERS = {
     START: "It will not start.",
@@ -22,21 +21,6 @@ _ANSWERS = {
 }
 _MOST_SHOWN = 30
 """How many findings of one rule the terminal shows without --verbose."""
-
-
-class Expected(NamedTuple):
-    """Something that the pods need, and that may come from outside the chart."""
-
-    what: str
-
-
-@dataclass(frozen=True, slots=True)
-class ChartResult(RuleResult):
-    """The result of a rule about manifests."""
-
-    expected: tuple[str, ...] = ()
-    snippet: str = ""
-    """Values in YAML that repair the findings, as far as their charts are known."""
 
 
 @dataclass(frozen=True)

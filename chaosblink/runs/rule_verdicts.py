@@ -9,10 +9,11 @@ from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from chaosblink.conformance.live import RULES_OFF, apply_rules
+from chaosblink.conformance.live import apply_rules
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
 from chaosblink.platforms import Target
+from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.kubernetes.names import MOUNTED, WITHOUT_RULES, in_pod
 from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.runs.for_pytest import PYTEST

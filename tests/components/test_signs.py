@@ -2,7 +2,9 @@
 
 import pytest
 
-from chaosblink.components import KNOWN, signs
+from chaosblink.components import KNOWN
+from chaosblink.components.installers import UNKNOWN_INSTALLER
+from chaosblink.discovery.recognition import server_kind
 
 
 @pytest.mark.parametrize(
@@ -20,10 +22,10 @@ from chaosblink.components import KNOWN, signs
     ],
 )
 def test_a_container_is_known_by_its_command_image_or_port(image, command, ports, kind):
-    assert signs.kind_of(image, command, ports) == kind
+    assert server_kind(image, command, ports) == kind
 
 
 def test_patroni_is_known_by_its_variables_and_needs_longer():
     known = KNOWN["postgresql"].signs()
-    assert known.product_of("own", "start", ["PATRONI_SCOPE"]).waits_s == 30
-    assert known.product_of("postgres", "postgres", ["POSTGRES_DB"]) is signs.UNKNOWN_INSTALLER
+    assert known.installer_of("own", "start", ["PATRONI_SCOPE"]).failover_wait_s == 30
+    assert known.installer_of("postgres", "postgres", ["POSTGRES_DB"]) is UNKNOWN_INSTALLER

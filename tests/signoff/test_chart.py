@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.conformance.charts import helm, identity
+from chaosblink.conformance.charts import identity, renderer
 from chaosblink.publish.outputs import publish
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
@@ -61,7 +61,7 @@ def pod(image, image_id):
 def signed(folder, pods, **digests):
     write(folder, FILES)
     run = build(folder / "run", ["vault-leader-kill"], 1)
-    chart = helm.Chart(str(folder / "shop"), (str(folder / "values.yaml"),), release="shop")
+    chart = renderer.Chart(str(folder / "shop"), (str(folder / "values.yaml"),), release="shop")
     identity.record(run, replace(identity.identify(chart), **digests), identity.images_of(pods))
     publish(run)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", folder / "key"], check=True)
@@ -113,9 +113,9 @@ def test_verify_objects_to_any_change_that_can_reach_the_cluster(run, at_hand, c
 
 @pytest.mark.usefixtures("at_hand")
 def test_a_packaged_chart_matches_its_folder(run):
-    subprocess.run([helm.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    subprocess.run([renderer.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
     shutil.rmtree("shop/charts/cache")
-    subprocess.run([helm.program(), "package", "shop"], check=True)
+    subprocess.run([renderer.program(), "package", "shop"], check=True)
     for chart in ("shop", "shop-1.2.0.tgz"):
         call(0, "verify", run, "--any-signer", "--chart", chart, "-f", "values.yaml")
     assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
@@ -123,21 +123,21 @@ def test_a_packaged_chart_matches_its_folder(run):
 
 @pytest.mark.usefixtures("at_hand")
 def test_a_sub_chart_beside_its_own_archive_counts():
-    subprocess.run([helm.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
-    before = identity.identify(helm.Chart("shop"))
+    subprocess.run([renderer.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    before = identity.identify(renderer.Chart("shop"))
     write(Path(), {"shop/charts/cache/start.sh": "serve --fast\n"})
-    assert identity.identify(helm.Chart("shop")).files != before.files
+    assert identity.identify(renderer.Chart("shop")).files != before.files
 
 
 @pytest.mark.parametrize(("one", "other"), [('"089"', "089"), ('"y"', "y"), ("1:30", "90"), ("{}", "[]")])
 def test_values_count_as_helm_reads_them(at_hand, one, other):
     write(at_hand, {"one.yaml": f"tag: {one}\n", "other.yaml": f"tag: {other}\n"})
-    assert len({identity.identify(helm.Chart("shop", (file,))).values for file in ("one.yaml", "other.yaml")}) == 2
+    assert len({identity.identify(renderer.Chart("shop", (file,))).values for file in ("one.yaml", "other.yaml")}) == 2
 
 
 @pytest.mark.usefixtures("at_hand")
 def test_the_digests_are_salted_and_slow_and_the_same_in_every_shard():
-    chart = helm.Chart("shop", ("values.yaml",))
+    chart = renderer.Chart("shop", ("values.yaml",))
     first = identity.identify(chart)
     values = b'[[["password"], "s3cret-of-the-shop"], [["size"], 3]]'
     slow = hashlib.scrypt(values, salt=first.files.encode(), n=2**17, r=8, p=1, maxmem=2**28, dklen=32)

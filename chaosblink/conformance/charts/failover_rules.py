@@ -22,7 +22,7 @@ from chaosblink.conformance.charts.objects import (
 )
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
-from chaosblink.report.chart_reading import FAIL_OVER
+from chaosblink.recording.chart_results import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")

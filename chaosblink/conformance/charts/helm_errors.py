@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from chaosblink.system.helm import error_line
 from chaosblink.system.redaction import LEFT_OUT
 
 TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
@@ -29,8 +30,7 @@ _HELMS_WORDS = re.findall(
 
 def reason(errors: str) -> str:
     """Return the error in what Helm has printed, as one line."""
-    last = re.split(r"(?m)^Error: ", errors, maxsplit=1)[-1]  # warnings come first
-    return " ".join(last.replace("Use --debug flag to render out invalid YAML", "").split()) or "Helm has failed"
+    return error_line(errors.replace("Use --debug flag to render out invalid YAML", "")) or "Helm has failed"
 
 
 def cause(line: str, source: str, values: Iterable[str]) -> str:

@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 
 from chaosblink.conformance.charts import objects
 from chaosblink.conformance.charts.chart_files import ChartFiles
-from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.conformance.charts.release import Release
+from chaosblink.conformance.charts.renderer import Chart, Renderer, RenderError
 from chaosblink.instances import PlatformError
 from chaosblink.recording.files import RUN
 from chaosblink.recording.run_facts import CHART, IMAGES, WORDS

@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 from typing import Any
 
-from chaosblink.conformance.charts.helm import Renderer
 from chaosblink.conformance.charts.objects import merged, nested
+from chaosblink.conformance.charts.renderer import Renderer
 
 Key = tuple[str, ...]
 MOST_RENDERS = 400

@@ -14,7 +14,7 @@ from pathlib import Path
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import failover_rules, objects, start_rules, values
-from chaosblink.conformance.charts.helm import Chart, Renderer, RenderError
+from chaosblink.conformance.charts.renderer import Chart, Renderer, RenderError
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
@@ -25,11 +25,13 @@ from chaosblink.conformance.charts.rules import (
     leader_kill_of,
     product_modules,
 )
-from chaosblink.conformance.live import RULES_OFF, rules_of
+from chaosblink.conformance.live import rules_of
 from chaosblink.instances import PlatformError
+from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.redaction import without_secrets
+from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
 from chaosblink.recording.rule_results import FAIL
-from chaosblink.report.chart_reading import FAIL_OVER, START, VALUES, ChartReading, ChartResult
+from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system import schemas
 from chaosblink.system.yaml_files import read_yaml
 

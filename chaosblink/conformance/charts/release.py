@@ -11,7 +11,7 @@ from functools import cache, cached_property
 from pathlib import PurePosixPath
 from typing import Any, NamedTuple
 
-from chaosblink.components import signs
+from chaosblink.components.installers import INSTANCE, PROXY_OR_EXPORTER, image_name
 from chaosblink.conformance.charts.objects import (
     Object,
     as_text,
@@ -24,6 +24,7 @@ from chaosblink.conformance.charts.objects import (
     text_at,
     texts_at,
 )
+from chaosblink.discovery.recognition import server_kind, signs_by_kind
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
 _SET_LATER = re.compile(r"(?i)role$|master|primary|leader|active|standby|sealed$|initialized$|instanceName$")
@@ -37,7 +38,7 @@ _FROM_CONTROLLER = {
 """The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
 SECRET, CONFIG_MAP = "Secret", "ConfigMap"
-known_signs = cache(signs.every)
+known_signs = cache(signs_by_kind)
 
 
 class Reference(NamedTuple):
@@ -104,7 +105,7 @@ class Release:
         for box in self.of_kind(kind):
             pods = box.workload
             is_whole = pods.operated or any(other.kind not in ("", kind) for other in pods.containers)
-            installation = pods.namespace, pods.object.chart, pods.labels.get(signs.INSTANCE)
+            installation = pods.namespace, pods.object.chart, pods.labels.get(INSTANCE)
             found[pods if is_whole else installation].append(box)
         return list(found.values())
 
@@ -244,13 +245,13 @@ class Container:
     spec: dict[str, Any]
 
     def __post_init__(self) -> None:
-        self.name, self.image = text_at(self.spec, "name"), signs.image_name(text_at(self.spec, "image"))
+        self.name, self.image = text_at(self.spec, "name"), image_name(text_at(self.spec, "image"))
         self.words = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
         self.ports = {int_at(port, "containerPort"): text_at(port, "name") for port in mappings_at(self.spec, "ports")}
         self.mounts = {
             text_at(mount, "mountPath").rstrip("/"): mount for mount in mappings_at(self.spec, "volumeMounts")
         }
-        self.is_in_front = bool(signs.IN_FRONT.search(f"{self.name} {self.image}"))
+        self.is_in_front = bool(PROXY_OR_EXPORTER.search(f"{self.name} {self.image}"))
 
     def __str__(self) -> str:
         return str(self.workload)
@@ -259,14 +260,14 @@ class Container:
     def kind(self) -> str:
         """The kind of its server, by the signs that `describe` uses. A port or an image alone is not enough."""
         command = " ".join(self.words)
-        if self.is_in_front or "agent" in self.name or not (named := signs.kind_of(self.image, command, ())):
+        if self.is_in_front or "agent" in self.name or not (named := server_kind(self.image, command, ())):
             return ""
         known = known_signs()
         for kind, its in known.items():
             if set(its.ports) & self.ports.keys() or set(its.port_names) & set(self.ports.values()):
                 return named if set(known[named].ports) & self.ports.keys() else kind
         starts_it = known[named].commands and re.search(known[named].commands, command)
-        is_its_image = bool(signs.kind_of(self.image, "", ()))
+        is_its_image = bool(server_kind(self.image, "", ()))
         has_only_options = not self.spec.get("command") and re.match(r"-|server\b|$", command)
         return named if is_its_image and (starts_it or has_only_options or not known[named].ports) else ""
 

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cache, cached_property
-from importlib.util import find_spec
+from types import ModuleType
 from typing import Any, NamedTuple
 
 import yaml
@@ -17,8 +15,9 @@ from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.objects import Object, flattened, merged
 from chaosblink.conformance.charts.release import Container, Release, Workload
+from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
-from chaosblink.report.chart_reading import ChartResult, Expected
+from chaosblink.system import plugins
 
 Values = dict[str, Any]
 
@@ -38,6 +37,12 @@ class Undecided(NamedTuple):
     """The reason why the manifests do not answer a rule's question."""
 
     why: str
+
+
+class Expected(NamedTuple):
+    """Something that the pods need, and that may come from outside the chart."""
+
+    what: str
 
 
 HOLDS = None
@@ -66,7 +71,7 @@ class ChartRelease(Release):
     """A release with what the products know about it."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
-        self.products: list[ChartSupport] = [module.PRODUCT for module in product_modules()]
+        self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
         self.words = {kind: pattern for one in self.products for kind, pattern in one.words.items()}
         made = [
             Object(data, one.source) for one in objects for product in self.products for data in product.operated(one)
@@ -147,10 +152,9 @@ def names_of(servers: list[Container]) -> str:
 
 
 @cache
-def product_modules() -> list[Any]:
-    folder = importlib.import_module("chaosblink.products")
-    names = [f"{folder.__name__}.{one.name}.chart_rules" for one in pkgutil.iter_modules(folder.__path__) if one.ispkg]
-    return [importlib.import_module(name) for name in names if find_spec(name)]
+def product_modules() -> list[ModuleType]:
+    """Import the modules of the entry points `chaosblink.chart_rules`, in the order of their names."""
+    return [plugins.load("chart_rules", name) for name in sorted(plugins.installed("chart_rules"))]
 
 
 def _distinct(lines: Iterable[str]) -> tuple[str, ...]:

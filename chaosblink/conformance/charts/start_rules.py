@@ -12,13 +12,14 @@ from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
     ChartRelease,
+    Expected,
     Violation,
     chart_rule,
     leader_kill_of,
     names_of,
     pod_count,
 )
-from chaosblink.report.chart_reading import START, Expected
+from chaosblink.recording.chart_results import START
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
 """Annotations with which a controller copies an object into other namespaces."""

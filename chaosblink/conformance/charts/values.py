@@ -15,12 +15,12 @@ import yaml
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.chart_files import ChartFiles
-from chaosblink.conformance.charts.helm import Renderer
 from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at, mappings_at, merged, text_at
 from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
+from chaosblink.conformance.charts.renderer import Renderer
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.start_rules import missing
-from chaosblink.report.chart_reading import VALUES
+from chaosblink.recording.chart_results import VALUES
 from chaosblink.system.redaction import NAMED
 from chaosblink.system.yaml_files import kubernetes_documents
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 from collections.abc import Iterator
 from typing import Any
 
 from chaosblink import components
-from chaosblink.conformance.live import RULES_OFF, rules_of
 from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.file_parts import Part, Parts, own_ports
@@ -27,7 +25,6 @@ from chaosblink.platforms.file.place_keys import (
     SOURCE,
 )
 from chaosblink.system import plugins, schemas
-from chaosblink.system.environment import DESCRIPTION
 from chaosblink.system.text_files import FileError
 
 
@@ -98,27 +95,18 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
         yield from _unknown_libraries(part)
         if (owner := part.entry.account_of) and owner not in parts:
             yield f"{kind}: it uses the account of {owner}, so describe that too"
-    yield from _unknown_rules(parts)
+    yield from _checked_by_others(parts)
     yield from path_keys.mistakes(parts.paths, parts.namespaces)
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
 
 
-def _chart_rules() -> list[str]:
-    from chaosblink.conformance.charts.reading import every_rule  # few files name one of these
-
-    return [rule.name for rule in every_rule()]
-
-
-def _unknown_rules(parts: Parts) -> Iterator[str]:
-    if RULES_OFF not in parts.content or DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
-        return
-    known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
-    named = (str(key).partition("/")[0] for key in parts.content[RULES_OFF])  # a setting's name may follow
-    for name in (each for each in named if each not in known and each not in _chart_rules()):
-        hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
-        yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
+def _checked_by_others(parts: Parts) -> Iterator[str]:
+    """Yield the mistakes in keys that other packages own. An entry point `chaosblink.file_checks` checks each."""
+    for key in plugins.installed("file_checks"):
+        if key in parts.content:
+            yield from plugins.load("file_checks", key)(parts.content[key])
 
 
 def _unknown_libraries(part: Part) -> Iterator[str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
-from chaosblink.conformance.live import RULES_OFF
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
@@ -29,6 +28,8 @@ from chaosblink.system.schemas import Schema
 BOUNDS = ("back_within", "redundant_within")
 LOSS = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
+RULES_OFF = "rules_off"
+"""The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
 PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
 NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
 """The file's keys that are not a kind of server."""

@@ -9,7 +9,6 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.entry import TLS
-from chaosblink.conformance.live import RULES_OFF
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms.file import path_keys, server_keys, urls
 from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, nested, strangers
@@ -27,6 +26,7 @@ from chaosblink.platforms.file.file_schema import (
     PATHS,
     RATE_KEYS,
     RATES,
+    RULES_OFF,
     schema,
 )
 from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER_WITHIN, LOG, NAME, UNLISTED, place_of

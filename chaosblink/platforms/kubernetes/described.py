@@ -13,8 +13,8 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.components.advice import PlaceAdvice
+from chaosblink.components.installers import PROXY_OR_EXPORTER
 from chaosblink.components.other_servers import is_other
-from chaosblink.components.signs import IN_FRONT
 from chaosblink.instances import Instance, PlatformError, Service, Services, authority, refuse
 from chaosblink.platforms import logs
 from chaosblink.platforms.file import path_keys, platform_file
@@ -56,7 +56,7 @@ def members(api: Api, part: Part) -> list[Member]:
 
 def _container(pod: Json, part: Part) -> str:
     boxes = {box["name"]: [one["containerPort"] for one in box.get("ports", [])] for box in pod["spec"]["containers"]}
-    servers = [name for name in boxes if is_other(part.kind) or not IN_FRONT.search(name)] or list(boxes)
+    servers = [name for name in boxes if is_other(part.kind) or not PROXY_OR_EXPORTER.search(name)] or list(boxes)
     fit = [part.container] if part.container else [name for name in boxes if part.port in boxes[name]] or servers
     if len(fit) != 1 or fit[0] not in boxes:
         raise PlatformError(f"set {part.kind}.container to the server of {pod['metadata']['name']}: {', '.join(boxes)}")
@@ -133,9 +133,13 @@ def _wanted(api: Api, part: Part) -> tuple[str, ...]:
     """Return the keys of a new Secret. Unless the entry decides, they depend on the product, as for `describe`."""
     if (needed := part.entry.needed(part.written)) != part.entry.account:
         return needed
-    products = [each for each in components.KNOWN[part.kind].signs().products if each.marks and each.account]
+    products = [
+        each for each in components.KNOWN[part.kind].signs().installers if each.selector and each.extra_account_keys
+    ]
     labels = [pod["metadata"].get("labels", {}) for pod in api.pods(part.namespace, part.selector)] if products else []
-    return needed + next((each.account for each in products if labels and selects(each.marks, labels[0])), ())
+    return needed + next(
+        (each.extra_account_keys for each in products if labels and selects(each.selector, labels[0])), ()
+    )
 
 
 def _in_pod(api: Api, part: Part, name: str, path: str) -> str:

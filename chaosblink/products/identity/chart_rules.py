@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.components.signs import COMPONENT
+from chaosblink.components.installers import COMPONENT
 from chaosblink.conformance.charts.failover_rules import is_spread
 from chaosblink.conformance.charts.objects import mapping_at
 from chaosblink.conformance.charts.release import Container, Workload
@@ -19,7 +19,7 @@ from chaosblink.conformance.charts.rules import (
     chart_rule,
 )
 from chaosblink.conformance.charts.start_rules import comes_after
-from chaosblink.report.chart_reading import FAIL_OVER, START
+from chaosblink.recording.chart_results import FAIL_OVER, START
 
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
@@ -52,7 +52,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
-PRODUCT = ChartSupport(repairs=_repairs)
+CHART_SUPPORT = ChartSupport(repairs=_repairs)
 
 
 @chart_rule(

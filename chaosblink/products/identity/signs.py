@@ -4,24 +4,25 @@ from __future__ import annotations
 
 import re
 
-from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, ContainerFacts, Guess, Installer, Signs
+from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
+from chaosblink.components.signs import ContainerFacts, Guess, Signs
 from chaosblink.products.identity.entry import ISSUER, ZITADEL
 
 TLS_PORT = 8443
 KEYCLOAK = "Keycloak"
 IMPORTS = "/opt/keycloak/data/import"
 """The folder from which Keycloak imports files named REALM-realm.json."""
-PRODUCTS = (
+INSTALLERS = (
     *(
         Installer(
             KEYCLOAK,
             marks,
             (INSTANCE, label),
             (COMPONENT,),
-            "identity",
-            (8080, TLS_PORT),
-            advice="the client must allow direct access grants",
-            pattern="(?m)^keycloak",
+            kind="identity",
+            ports=(8080, TLS_PORT),
+            account_comment="the client must allow direct access grants",
+            container_pattern="(?m)^keycloak",
         )
         for label, marks in (("app", "app=keycloak"), (NAME, f"{NAME} in (keycloak,keycloakx)"))
     ),
@@ -30,10 +31,10 @@ PRODUCTS = (
         f"{NAME}=zitadel,{COMPONENT}=start",
         (INSTANCE, NAME),
         (COMPONENT,),
-        "identity",
-        (8080,),
-        account=ZITADEL,
-        login_page=f"{COMPONENT}=login",
+        kind="identity",
+        ports=(8080,),
+        extra_account_keys=ZITADEL,
+        login_page_selector=f"{COMPONENT}=login",
     ),
 )
 
@@ -41,25 +42,25 @@ PRODUCTS = (
 class IdentitySigns(Signs):
     """Also proposes the issuer."""
 
-    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
-        host = seen.plain.get("url") or seen.probed_host
+        host = facts.plain_values.get("url") or facts.probed_host
         base = (host if "://" in host else f"https://{host}").rstrip("/")
-        prefix = f"/{seen.plain.get('path', '').strip('/')}".rstrip("/")
-        path = f"{prefix}/realms/{_realm(seen)}" if seen.product.name == KEYCLOAK else prefix
+        prefix = f"/{facts.plain_values.get('path', '').strip('/')}".rstrip("/")
+        path = f"{prefix}/realms/{_realm(facts)}" if facts.installer.name == KEYCLOAK else prefix
         issuer = base.removesuffix(prefix) + path
         if not host or not re.fullmatch(ISSUER, issuer):
-            issuer = f"{'https' if self.uses_tls(seen) else 'http'}://{seen.service}{path}"
+            issuer = f"{'https' if self.uses_tls(facts) else 'http'}://{facts.service}{path}"
         return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
 
-    def uses_tls(self, seen: ContainerFacts) -> bool:
+    def uses_tls(self, facts: ContainerFacts) -> bool:
         """Go by the port."""
-        return seen.port == TLS_PORT
+        return facts.port == TLS_PORT
 
 
-def _realm(seen: ContainerFacts) -> str:
+def _realm(facts: ContainerFacts) -> str:
     """Return a realm that Keycloak imports, or else `master`."""
-    names = [file.name for file in seen.files if str(file.parent) == IMPORTS]
+    names = [file.name for file in facts.files if str(file.parent) == IMPORTS]
     realms = {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))}
     return min(realms - {"master"}, default="master")
 
@@ -68,5 +69,5 @@ SIGNS = IdentitySigns(
     images="keycloak|zitadel(-stand-in)?",
     variables={"url": ("KC_HOSTNAME", "KC_HOSTNAME_URL", "ZITADEL_EXTERNALDOMAIN"), "path": ("KC_HTTP_RELATIVE_PATH",)},
     other_keys={"username": ("user",), "password": ("auth",)},
-    products=PRODUCTS,
+    installers=INSTALLERS,
 )

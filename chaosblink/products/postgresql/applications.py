@@ -13,8 +13,8 @@ from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, entrances
-from chaosblink.products.postgresql.description import TIMEOUTS
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq, renew_account, translate_login_refusal
+from chaosblink.products.postgresql.parameters import TIMEOUTS
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE

@@ -22,7 +22,7 @@ from chaosblink.conformance.charts.rules import (
     names_of,
     pod_count,
 )
-from chaosblink.report.chart_reading import FAIL_OVER
+from chaosblink.recording.chart_results import FAIL_OVER
 
 KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
 _MANAGER = re.compile("(?i)repmgr|patroni|spilo|pg_autoctl|stolon")
@@ -80,7 +80,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     }
 
 
-PRODUCT = ChartSupport(
+CHART_SUPPORT = ChartSupport(
     {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     _repairs,
     _operated,

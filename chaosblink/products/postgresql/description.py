@@ -1,6 +1,6 @@
 """What a platform file may say about PostgreSQL, how `describe` finds it, and what its errors mean for the user.
 
-To support another operator, add it to PRODUCTS.
+To support another operator, add it to INSTALLERS.
 """
 
 from __future__ import annotations
@@ -23,23 +23,26 @@ from chaosblink.components.entry import (
     Setting,
     Url,
     Values,
-    refuse_unknown_security,
     with_system_ca,
 )
-from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import (
-    COMPONENT,
-    INSTANCE,
-    NAME,
-    ContainerFacts,
-    Door,
-    Guess,
-    Installer,
-    Members,
-    Signs,
-    Told,
-)
+from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
+from chaosblink.components.server import Library
+from chaosblink.components.signs import ContainerFacts, Door, Guess, Members, RunningServers, Signs, Told
 from chaosblink.instances import PlatformError, Service
+from chaosblink.products.postgresql.manager_defaults import (
+    PATRONI_WAITS_S,
+)
+from chaosblink.products.postgresql.parameters import (
+    CLIENT_CERTIFICATE,
+    CRL,
+    LIBPQ_SETTINGS,
+    NAMES_VARIABLE,
+    SECONDS,
+    SECURITY_PARAMETERS,
+    TLS_MODES,
+    UNSUPPORTED,
+    as_libpq_parameters,
+)
 from chaosblink.system.environment import CALLERS
 
 if TYPE_CHECKING:
@@ -52,7 +55,6 @@ else:
 TABLES = "chaosblink_scratch_"
 ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
 """An optional account that may read the state of replication, such as a member of `pg_monitor`."""
-CLIENT_CERTIFICATE = ("sslcert", "sslkey")
 _FOR_APIS = (
     *("patroni_username", "patroni_password", "patroni_ca.crt", "patroni_cert", "patroni_key"),
     *("etcd_username", "etcd_password", "etcd_ca.crt", "etcd_cert", "etcd_key"),
@@ -61,69 +63,16 @@ _PORT = r"(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5
 _HOST = r"(?:[\w.-]+|\[[\da-fA-F:]+\])"
 _URL = rf"(?:https?://{_HOST}(?::{_PORT})?(?:/|/patroni)?|{_HOST}:{_PORT})"
 _URLS = rf"{_URL}(?:, ?{_URL})*"
-SSLMODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
-_SECONDS = Setting("whole seconds, as in 5", r"\d{1,5}")
-TIMEOUTS = {
-    **dict.fromkeys(("connect_timeout", "keepalives_idle", "keepalives_interval"), _SECONDS),
-    "keepalives": Setting("0 or 1", "[01]"),
-    "keepalives_count": Setting("a number, as in 3", r"\d{1,3}"),
-    "tcp_user_timeout": Setting("milliseconds, as in 3000", r"\d{1,9}"),
-}
-"""The parameters of libpq that apply only to the stock clients. The probers have their own deadlines."""
 _OTHER_TIMEOUTS = {
     "connectTimeout": ("connect_timeout", 1),
     "socketTimeout": ("tcp_user_timeout", 1000),
     "socket_timeout": ("tcp_user_timeout", 1000),
 }
 """The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
-CRL = "sslcrl"
-NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
-"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
-_TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
-PROTECTIONS = {
-    "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
-    "require_auth": Setting("methods, as in scram-sha-256", r"!?[\w-]+(,!?[\w-]+)*", in_cluster=False),
-    "sslcertmode": Setting("disable, allow or require", "disable|allow|require", in_cluster=False),
-    "sslnegotiation": Setting("postgres or direct", "postgres|direct", in_cluster=False),
-    **dict.fromkeys(("ssl_min_protocol_version", "ssl_max_protocol_version"), _TLS_VERSION),
-}
-"""Besides `sslmode`, the parameters of libpq that can keep a password from a server."""
-SECURITY_PARAMETERS = ("sslmode", "sslrootcert", CRL, *CLIENT_CERTIFICATE, *PROTECTIONS)
-_UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
-"""Such parameters that our clients cannot follow, each with the values that demand something."""
-_HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
-"""Without these options, a login is as safe or fails."""
-TLS_MODES = ("require", "verify-ca", "verify-full")
 _USUAL_CA = "~/.postgresql/root.crt"
-LIBPQ_SETTINGS = {
-    **PROTECTIONS,
-    "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
-    "target_session_attrs": Setting("read-write, primary or any", "read-write|primary|any", in_cluster=False),
-    **TIMEOUTS,
-    "options": Setting("a session's options, as in -c search_path=shop", in_cluster=False),
-}
-"""They mean what they mean in libpq."""
 _SCHEMA = r"[\w$.-]{1,63}"
 _USUAL_KEY = "~/.postgresql/postgresql.key"
 """Where libpq looks for the key of a client certificate."""
-OTHER_DRIVERS = {
-    **{("ssl", value): {"sslmode": "verify-full"} for value in ("true", "1", "")},
-    **{("ssl", value): {} for value in ("false", "0")},
-    **{("ssl", mode): {"sslmode": mode} for mode in SSLMODES},
-    ("ssl", "no-verify"): {"sslmode": "require"},
-    ("requiressl", "1"): {"sslmode": "require"},
-    ("requiressl", "0"): {},
-    ("sslaccept", "strict"): {"sslmode": "verify-full"},
-    ("sslaccept", "accept_invalid_certs"): {},
-    **{("sslfactory", f"org.postgresql.ssl.{name}Factory"): {} for name in ("LibPQ", "NonValidating")},
-    **{("channelBinding", mode): {"channel_binding": mode} for mode in ("disable", "prefer", "require")},
-    **{("gssEncMode", mode): {} for mode in ("disable", "allow", "prefer")},
-    ("sslmode", "no-verify"): {"sslmode": "require"},
-    ("sslrootcert", "system"): {"sslmode": "verify-full"},
-    ("targetServerType", "primary"): {"target_session_attrs": "read-write"},
-    ("targetServerType", "master"): {"target_session_attrs": "read-write"},
-}
-"""Options in the URLs of JDBC, asyncpg, node-postgres and newer libpq, and the settings that they stand for."""
 
 
 class PostgresqlEntry(Entry):
@@ -164,7 +113,7 @@ class PostgresqlEntry(Entry):
             as_prisma = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
             said |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
-            if re.fullmatch(_SECONDS.pattern, options.get(name, "")):
+            if re.fullmatch(SECONDS.pattern, options.get(name, "")):
                 said[closest] = str(int(options[name]) * factor)
         own = as_libpq_parameters(options)
         whole = _with_callers(own)
@@ -199,23 +148,6 @@ class PostgresqlEntry(Entry):
         return settings | {"tables": TABLES, "sslmode": mode}, secrets
 
 
-def as_libpq_parameters(options: Mapping[str, str]) -> Values:
-    """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
-    pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
-    own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
-    refuse_unknown_security(own, (*SECURITY_PARAMETERS, *_UNSUPPORTED, *_HARMLESS))
-    meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
-    found = {name: value for each in (*meanings, own) for name, value in each.items()}
-    if own.get("sslmode", "prefer") not in SSLMODES:
-        raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
-    # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
-    yields = own.get("sslmode") in TLS_MODES
-    others = (OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (yields and pair == ("ssl", "true")))
-    if modes := [each["sslmode"] for each in (*others, own) if "sslmode" in each]:
-        found["sslmode"] = max(modes, key=SSLMODES.index)
-    return found | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})
-
-
 def _with_callers(own: Values) -> Values:
     """Return these parameters of libpq with what it takes from the caller's variables and service file."""
     if "service" not in own and not any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS):
@@ -227,7 +159,7 @@ def _with_callers(own: Values) -> Values:
 
 def _protections(parameters: Values) -> Values:
     """Return the settings and files that protect a password; ValueError if our clients cannot follow one."""
-    for name in (name for name, demand in _UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
+    for name in (name for name, demand in UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
         step = "remove it from the URL, the service file and the PG* variables"
         raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
     found = {
@@ -257,15 +189,13 @@ class PoolerEntry(Entry):
 
 
 CRUNCHY = "postgres-operator.crunchydata.com/"
-PATRONI_WAITS_S = 30
-"""Patroni's default `ttl`: the leader's key must expire before another server takes over."""
-PRODUCTS = (
+INSTALLERS = (
     Installer(
         "CloudNativePG",
         "cnpg.io/podRole=instance",
         ("cnpg.io/cluster",),
         ("cnpg.io/podRole",),
-        secrets=("{name}-app", "{name}-superuser"),
+        secret_patterns=("{name}-app", "{name}-superuser"),
     ),
     Installer(
         "Zalando's operator",
@@ -273,17 +203,15 @@ PRODUCTS = (
         ("cluster-name",),
         ("application",),
         # Its Secrets name no database, and only the superuser can write to every one.
-        secrets=("postgres.{name}.credentials*",),
-        advice="the superuser; you may name an application's Secret and its dbname instead",
-        waits_s=PATRONI_WAITS_S,
+        secret_patterns=("postgres.{name}.credentials*",),
+        account_comment="the superuser; you may name an application's Secret and its dbname instead",
+        failover_wait_s=PATRONI_WAITS_S,
     ),
     Installer(
         "Spilo",
-        "",
-        (),
         variables={"postgresql": {"username": ("PGUSER_SUPERUSER",), "password": ("PGPASSWORD_SUPERUSER",)}},
-        waits_s=PATRONI_WAITS_S,
-        pattern="(?m)^spilo",
+        failover_wait_s=PATRONI_WAITS_S,
+        container_pattern="(?m)^spilo",
     ),
     Installer(
         "Patroni",
@@ -291,19 +219,19 @@ PRODUCTS = (
         ("cluster-name",),
         ("application",),
         # Its example has only the superuser, whom the variables name and a pooler may not admit.
-        secrets=("{name}-app*",),
-        waits_s=PATRONI_WAITS_S,
-        pattern="(?i)patroni",
+        secret_patterns=("{name}-app*",),
+        failover_wait_s=PATRONI_WAITS_S,
+        container_pattern="(?i)patroni",
     ),
     Installer(
         "Crunchy's operator",
         f"{CRUNCHY}cluster,{CRUNCHY}instance",
         (f"{CRUNCHY}cluster",),
         (f"{CRUNCHY}data",),
-        secrets=("{name}-pguser-{name}", "{name}-pguser-*"),
-        waits_s=PATRONI_WAITS_S,
+        secret_patterns=("{name}-pguser-{name}", "{name}-pguser-*"),
+        failover_wait_s=PATRONI_WAITS_S,
     ),
-    Installer("pg_auto_failover", "", (), waits_s=20, pattern="pg_autoctl"),
+    Installer("pg_auto_failover", failover_wait_s=20, container_pattern="pg_autoctl"),
     Installer("Bitnami's postgresql-ha", f"{NAME}=postgresql-ha,role!=witness", (INSTANCE, NAME), (COMPONENT, "role")),
 )
 
@@ -314,14 +242,19 @@ class PostgresqlSigns(Signs):
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door)
 
-    def members(self, servers: Server) -> Members:
+    def members(self, servers: RunningServers) -> Members:
         return survey.members(servers)
 
-    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Complete an account of which the password is known."""
-        missing = [name for name in ("username", "dbname") if "password" in seen.held and name not in seen.held]
+        missing = [
+            name
+            for name in ("username", "dbname")
+            if "password" in facts.account_keys and name not in facts.account_keys
+        ]
         return {
-            name: Guess(seen.plain[name]) if name in seen.plain else Guess("postgres", "a guess") for name in missing
+            name: Guess(facts.plain_values[name]) if name in facts.plain_values else Guess("postgres", "a guess")
+            for name in missing
         }
 
 
@@ -341,7 +274,7 @@ SIGNS = PostgresqlSigns(
         "dbname": ("POSTGRES_DB", "POSTGRES_DATABASE", "POSTGRESQL_DATABASE"),
     },
     other_keys={"username": ("user",), "password": ("auth",), "dbname": ("database",)},
-    products=PRODUCTS,
+    installers=INSTALLERS,
     pooler="pooler",
     pooler_ports=(5432, 6432, 9999),
     if_service_leads_to_all="a guess: it also leads to standbys, which refuse writes; name the primary's Service",

@@ -34,13 +34,15 @@ from chaosblink.discovery.members import (
 from chaosblink.instances import Instance, PlatformError, authority, one_line
 from chaosblink.products.postgresql import callers_settings, libpq
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED
-from chaosblink.products.postgresql.description import (
+from chaosblink.products.postgresql.description import PATRONI, PostgresqlEntry
+from chaosblink.products.postgresql.manager_defaults import (
+    PATRONI_PORT,
+)
+from chaosblink.products.postgresql.parameters import (
     CLIENT_CERTIFICATE,
     CRL,
-    PATRONI,
     PROTECTIONS,
     SECURITY_PARAMETERS,
-    PostgresqlEntry,
     as_libpq_parameters,
 )
 from chaosblink.products.postgresql.readings import BEGIN, read_only_transaction
@@ -50,7 +52,7 @@ from chaosblink.system.environment import CALLERS
 
 _PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
 SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _PORT), "http": 80, "https": 443}
-_PATRONI_PORT, _PATRONI_PROGRAM = 8008, r"patroni(\.py)?"
+_PATRONI_PROGRAM = r"patroni(\.py)?"
 _PATRONI_FILES = {
     "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
     "patroni_cert": ("PATRONI_CTL_CERTFILE",),
@@ -291,7 +293,7 @@ def _of_its_patroni(login: _Login, seen: _Seen) -> tuple[list[Member], dict[str,
         by_name = scheme == "https" and seen.own.host in names.addresses(seen.asked.host)
         for host in dict.fromkeys([seen.asked.host if by_name else seen.own.host, seen.own.host]):
             try:
-                _, found, keys = _of_patroni(Url(scheme, [(host, _PATRONI_PORT)], "", "", "", {}), scheme == "https")
+                _, found, keys = _of_patroni(Url(scheme, [(host, PATRONI_PORT)], "", "", "", {}), scheme == "https")
             except ConnectionError as error:
                 if re.search("timed out|refused", str(error)):
                     return None

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, Self
+from typing import Any, ClassVar, Self
 
 import psycopg
 
@@ -21,11 +21,8 @@ from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
 from chaosblink.platforms.file import rotation
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED, Budgets, split_by_host
-from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE, CRL, NAMES_VARIABLE, PROTECTIONS
 from chaosblink.products.postgresql.issuer import certified_name
-
-if TYPE_CHECKING:
-    from chaosblink.products.postgresql.server import Sql
+from chaosblink.products.postgresql.parameters import CLIENT_CERTIFICATE, CRL, NAMES_VARIABLE, PROTECTIONS
 
 Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 REFUSALS = (
@@ -333,8 +330,8 @@ def _has_moved(info: psycopg.ConnectionInfo) -> bool:
 class SqlLink(Link):
     """One query after the other on a kept connection."""
 
-    def __init__(self, question: Sql, instance: Instance, known: Known) -> None:
-        self._query, self._otherwise = question.query, question.otherwise
+    def __init__(self, query: bytes, fallback: bytes, instance: Instance, known: Known) -> None:
+        self._query, self._fallback = query, fallback
         names.prepare(*(host for host, _ in entrances(instance.address)))
         if service := known.services.get(instance.component):
             account = account_of(service)
@@ -364,9 +361,9 @@ class SqlLink(Link):
             try:
                 cursor = await asked.execute(self._query)
             except REFUSALS:
-                if not self._otherwise:
+                if not self._fallback:
                     raise
-                self._query = self._otherwise
+                self._query = self._fallback
                 cursor = await asked.execute(self._query)
             columns = [column.name for column in cursor.description or []]
             return [dict(zip(columns, row, strict=True)) for row in await cursor.fetchall()]

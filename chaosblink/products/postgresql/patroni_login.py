@@ -10,7 +10,7 @@ from chaosblink.components.entry import CERTIFIED_NAMES
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import matching_name
 from chaosblink.instances import Service
-from chaosblink.products.postgresql.description import TLS_MODES
+from chaosblink.products.postgresql.parameters import TLS_MODES
 
 
 def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:

@@ -40,7 +40,7 @@ class Sql(Question):
     """The query for a server that refuses a function of the first."""
 
     def link(self, instance: Instance, known: Known) -> Link:
-        return libpq.SqlLink(self, instance, known)
+        return libpq.SqlLink(self.query, self.otherwise, instance, known)
 
     def proves_down(self, error: BaseException) -> bool:
         return Question.proves_down(self, error) or NOT_RUNNING in str(error)

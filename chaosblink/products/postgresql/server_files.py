@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.failover.apis import inside
-from chaosblink.products.postgresql.failover.repmgr_conf import Files
+from chaosblink.products.postgresql.apis import inside
+from chaosblink.products.postgresql.repmgr_conf import Files
 
 if TYPE_CHECKING:
     from chaosblink.components.target import Target

@@ -12,9 +12,8 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components.server import Server
-from chaosblink.components.signs import ASKS_WITHIN_S, Door, Guess, Members, Told
-from chaosblink.products.postgresql.description import PATRONI_WAITS_S
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
+from chaosblink.products.postgresql.manager_defaults import PATRONI_WAITS_S, REPMGR_DEFAULTS
 
 Link = psycopg.Connection[Any]
 STANDBYS = """
@@ -31,8 +30,6 @@ USERS = {
 """The variable with the user of each password's variable; the default user is postgres."""
 DATABASES = ("POSTGRES_DB", "POSTGRES_DATABASE", "POSTGRESQL_DATABASE", "PGDATABASE")
 MONITOR = re.compile(r"pg_autoctl(: monitor| create monitor)")
-REPMGR = {"reconnect_attempts": 6, "reconnect_interval": 10}
-"""repmgrd waits for their product in seconds; these are its defaults."""
 NO_PASSWORD = "it accepts no password that its container shows"
 ANY_PASSWORD = "it asks this machine for no password, so any value will do"
 
@@ -47,7 +44,7 @@ def ask(door: Door) -> Told | None:
         account["client_encoding"] = "UTF8"  # or a database in SQL_ASCII answers with bytes
         try:
             link = psycopg.connect(
-                host=door.address, port=door.port, connect_timeout=round(ASKS_WITHIN_S), autocommit=True, **account
+                host=door.address, port=door.port, connect_timeout=round(ASK_TIMEOUT_S), autocommit=True, **account
             )
         except psycopg.Error as error:
             if not re.search("FATAL|password", str(error)):
@@ -86,12 +83,13 @@ def _waits(link: Link, door: Door) -> tuple[int, str]:
         return int(settings.get("ttl", PATRONI_WAITS_S)), "Patroni"
     if found := re.search(r"repmgrd.*?(?:-f|--config-file)[= ]*(\S+)", door.commands):
         written = door.read(found[1])
-        attempts, interval = (
-            int(line[1]) if (line := re.search(rf"(?m)^\s*{name}\s*=\s*'?(\d+)", written)) else default
-            for name, default in REPMGR.items()
-        )
-        return attempts * interval, "repmgr"
+        return _repmgr_setting(written, "reconnect_attempts") * _repmgr_setting(written, "reconnect_interval"), "repmgr"
     return 0, ""
+
+
+def _repmgr_setting(conf: str, name: str) -> int:
+    line = re.search(rf"(?m)^\s*{name}\s*=\s*'?(\d+)", conf)
+    return int(line[1]) if line else REPMGR_DEFAULTS[name]
 
 
 def _value(link: Link, query: str) -> str:
@@ -102,7 +100,7 @@ def _value(link: Link, query: str) -> str:
     return ""
 
 
-def members(servers: Server) -> Members:
+def members(servers: RunningServers) -> Members:
     """Count the standbys that the file's servers feed, also through each other."""
     instances, fed = servers.instances(), []
     for instance in instances:

@@ -19,7 +19,12 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql import server_files
-from chaosblink.products.postgresql.failover.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.apis import Address, PatroniPages, addresses
+from chaosblink.products.postgresql.manager_defaults import (
+    PATRONI_DEFAULTS,
+    PATRONI_PORT,
+    REPMGR_DEFAULTS,
+)
 from chaosblink.products.postgresql.server_files import Connection
 from chaosblink.system import scalars
 
@@ -32,18 +37,12 @@ SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, b
 """
 """Patroni and repmgrd keep a session on their server, and every account sees the names of sessions."""
 
-PATRONI = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "primary_start_timeout": 300}
-"""Patroni's defaults, in seconds."""
-PATRONI_PORT = 8008
 PEERS_MS = 2000.0
 """Before a Patroni takes the leader's key, it asks each peer, and waits this long for one that is silent."""
 _LEAST_TTL = 20
 """Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
 _EDIT = "Change it with patronictl's edit-config, which needs no restart"
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
-
-REPMGR = {"monitor_interval_secs": 2, "reconnect_attempts": 6, "reconnect_interval": 10}
-"""repmgr's defaults."""
 
 _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|retry_delay))\d+")
 """PgPool's settings for one server end in its number, and override the general ones."""
@@ -104,9 +103,9 @@ def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
     with suppress(ValueError, TypeError, AttributeError):  # the configuration may be anything
         stored = json.loads(configuration)
         renamed = {name.replace("master_", "primary_"): value for name, value in stored.items()}  # before Patroni 3
-        live = PATRONI | renamed | stored
-        seconds = {name: float(live[name]) for name in PATRONI}
-        values = {name: str(live[name]) for name in PATRONI}
+        live = PATRONI_DEFAULTS | renamed | stored
+        seconds = {name: float(live[name]) for name in PATRONI_DEFAULTS}
+        values = {name: str(live[name]) for name in PATRONI_DEFAULTS}
         values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}
         for wait in _until_key_expires(seconds["ttl"], seconds["loop_wait"], seconds["retry_timeout"]):
             yield replace(wait, values=values, after="silence" if spared else "")
@@ -156,7 +155,7 @@ def of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
     """Yield the wait for a primary that refuses connections, from the settings of a repmgr.conf."""
     if settings.get("failover") != "automatic":
         return
-    live = REPMGR | {name: int(value) for name, value in settings.items() if value.isdecimal()}
+    live = REPMGR_DEFAULTS | {name: int(value) for name, value in settings.items() if value.isdecimal()}
     attempts, apart_s = live["reconnect_attempts"], live["reconnect_interval"]
     pauses_ms = 1000 * apart_s * max(attempts - 1, 0)  # repmgrd does not pause after its last attempt
     yield Wait(

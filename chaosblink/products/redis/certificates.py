@@ -8,13 +8,25 @@ from __future__ import annotations
 
 import os
 import re
+import ssl
 from collections.abc import Sequence
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA, UNVERIFIED, matching_name
+from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED, matching_name
 from chaosblink.products.redis.description import NAMES_VARIABLE
+
+
+def tls_options() -> dict[str, Any]:
+    """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
+    ca_file = os.environ.get(TRUSTED_CA)
+    by_name = BY_ADDRESS not in os.environ
+    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
+    if UNVERIFIED in os.environ:
+        own, by_name = own | {"ssl_cert_reqs": "none"}, False
+    checks = {"ssl_check_hostname": by_name, "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,)}  # see `tls.lenient`
+    return {"ssl": True, "ssl_ca_certs": ca_file, **checks, **own} if ca_file else {}
 
 
 def checked(for_asyncio: bool = False) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from chaosblink.conformance.charts.rules import (
     names_of,
     pod_count,
 )
-from chaosblink.report.chart_reading import FAIL_OVER
+from chaosblink.recording.chart_results import FAIL_OVER
 
 KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
 _NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
@@ -62,7 +62,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
 
 
-PRODUCT = ChartSupport(
+CHART_SUPPORT = ChartSupport(
     {"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
     _repairs,
     need_a_majority=("sentinel",),

@@ -1,6 +1,6 @@
 """What a platform file may say about Redis and Sentinel, how `describe` finds them, and what their errors mean.
 
-To support another chart, add it to PRODUCTS.
+To support another chart, add it to INSTALLERS.
 """
 
 from __future__ import annotations
@@ -23,19 +23,9 @@ from chaosblink.components.entry import (
     refuse_unknown_security,
     with_system_ca,
 )
-from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import (
-    COMPONENT,
-    INSTANCE,
-    NAME,
-    ContainerFacts,
-    Door,
-    Guess,
-    Installer,
-    Members,
-    Signs,
-    Told,
-)
+from chaosblink.components.installers import COMPONENT, INSTANCE, NAME, Installer
+from chaosblink.components.server import Library
+from chaosblink.components.signs import ContainerFacts, Door, Guess, Members, RunningServers, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
 from chaosblink.instances import ENDPOINT, Service
 
@@ -138,11 +128,11 @@ class SentinelEntry(Entry):
 
 
 OT = "the OT Redis operator"
-PRODUCTS = (
-    Installer(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), "redis", (6379,)),
-    Installer(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), "sentinel", (26379,)),
+INSTALLERS = (
+    Installer(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), kind="redis", ports=(6379,)),
+    Installer(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), kind="sentinel", ports=(26379,)),
     Installer("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
-    Installer("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), settings={"master": "myprimary"}),
+    Installer("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), default_settings={"master": "myprimary"}),
     Installer(
         "redis-ha",
         "app=redis-ha,release",
@@ -167,10 +157,10 @@ class RedisSigns(Signs):
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door, "redis")
 
-    def unsupported(self, servers: Server) -> str:
+    def unsupported(self, servers: RunningServers) -> str:
         return survey.unsupported(servers)
 
-    def members(self, servers: Server) -> Members:
+    def members(self, servers: RunningServers) -> Members:
         return survey.replicas(servers)
 
 
@@ -183,14 +173,14 @@ class SentinelSigns(RedisSigns):
     def among(self, told: Told, others: Mapping[str, list[Told]]) -> Told:
         return survey.watching(told, others.get("redis", []))
 
-    def members(self, servers: Server) -> Members:
+    def members(self, servers: RunningServers) -> Members:
         return survey.sentinels(servers)
 
-    def settings(self, seen: ContainerFacts) -> dict[str, Guess]:
+    def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Take it from a variable, or else guess the usual one."""
-        if "master" in seen.plain:
-            return {"master": Guess(seen.plain["master"])}
-        usual = seen.product.settings.get("master", SentinelEntry.settings["master"].default)
+        if "master" in facts.plain_values:
+            return {"master": Guess(facts.plain_values["master"])}
+        usual = facts.installer.default_settings.get("master", SentinelEntry.settings["master"].default)
         return {"master": Guess(usual, "a guess: `chaosblink check` names the right one")}
 
 
@@ -206,7 +196,7 @@ REDIS = RedisSigns(
         "tls.key": _of_both("TLS_KEY_FILE", "TLS_CERT_KEY"),
     },
     other_keys=OTHER_KEYS,
-    products=PRODUCTS,
+    installers=INSTALLERS,
     loads_its_account=True,
     password_options=("--requirepass",),
 )

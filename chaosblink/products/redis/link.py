@@ -23,7 +23,6 @@ from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
 from chaosblink.platforms.file import rotation
 from chaosblink.products.redis import certificates
-from chaosblink.products.redis.server import Commands, tls_options
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +62,7 @@ class RedisRoute(Route):
         return cls(*passwords, *entrance, sentinel.value("master"), spec.confirmed, *users, managed, db)
 
 
+CommandList = tuple[tuple[str, ...], ...]
 TIMEOUT_S = 5.0
 """Longer than any caller waits for an answer."""
 
@@ -70,8 +70,11 @@ TIMEOUT_S = 5.0
 class CommandLink(Link):
     """Commands to Redis or a Sentinel on a kept connection."""
 
-    def __init__(self, question: Commands, instance: Instance, known: Known) -> None:
-        self._commands, self._otherwise, self._instance = question.commands, question.otherwise, instance
+    def __init__(
+        self, commands: CommandList, fallback: CommandList, secrets: tuple[str, ...], instance: Instance, known: Known
+    ) -> None:
+        """`fallback` is for a server that refuses a command. Without a service, `secrets` names the password."""
+        self._commands, self._fallback, self._instance = commands, fallback, instance
         self._connection = connection
         if service := known.services.get(instance.component):
             self._username, self._password = service.value("username"), service.value("password")
@@ -79,10 +82,10 @@ class CommandLink(Link):
                 self._connection = endpoint_connection
                 names.prepare(instance.address)
         else:
-            self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
+            self._username, self._password = "", known.secret(secrets[0]) if secrets else ""
         self._password_file = service.files.get("password", "") if service else ""
         self._link: RedisConnection | None = None
-        if (secured := tls_options()).pop("ssl", False):
+        if (secured := certificates.tls_options()).pop("ssl", False):
             with suppress(OSError):  # `reply` reports that; here, making the context does not use the server's time
                 _context("" if self._connection is connection else instance.address, secured)
 
@@ -98,9 +101,9 @@ class CommandLink(Link):
         try:
             return [await command(self._link, *words) for words in self._commands]
         except ResponseError as error:
-            if not self._otherwise or not (isinstance(error, NoPermissionError) or "unknown command" in str(error)):
+            if not self._fallback or not (isinstance(error, NoPermissionError) or "unknown command" in str(error)):
                 raise
-        self._commands, self._otherwise = self._otherwise, ()
+        self._commands, self._fallback = self._fallback, ()
         return await self.reply()
 
     async def close(self) -> None:
@@ -112,7 +115,7 @@ class CommandLink(Link):
 
 def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
-    options, secured = _options(address, port, password, timeout_s, username), tls_options()
+    options, secured = _options(address, port, password, timeout_s, username), certificates.tls_options()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
     link = SSLConnection(**options, **secured, **certificates.checked(for_asyncio=True))
@@ -124,7 +127,7 @@ def endpoint_connection(
     address: str, port: int, password: str, timeout_s: float, username: str = "", *, db: int = 0
 ) -> RedisConnection:
     """Return such a client of a managed service, whose name may move."""
-    options, secured = _options(address, port, password, timeout_s, username), tls_options()
+    options, secured = _options(address, port, password, timeout_s, username), certificates.tls_options()
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
     link = _ToEndpointWithTls(**options, **secured, **certificates.checked(for_asyncio=True), db=db)

@@ -14,9 +14,10 @@ from chaosblink.components import certificate_rule
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.products.redis.certificates import tls_options
 from chaosblink.products.redis.check import Fields, no_quorum
 from chaosblink.products.redis.replies import sentinel_entries
-from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection, tls_options
+from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection
 
 PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
 """The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""

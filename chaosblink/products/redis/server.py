@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -14,7 +12,6 @@ from chaosblink.components.advice import Advice
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
 from chaosblink.components.server import Bound, Findings, Library, Server
 from chaosblink.components.signs import Signs
-from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
@@ -53,7 +50,7 @@ class Commands(Question):
     def link(self, instance: Instance, known: Known) -> Link:
         from chaosblink.products.redis.link import CommandLink
 
-        return CommandLink(self, instance, known)
+        return CommandLink(self.commands, self.otherwise, self.needs, instance, known)
 
 
 _REMOVALS = re.compile(r"(?m)^cmdstat_(?:del|getdel|unlink|\w*pop\w*):calls=(\d+)")
@@ -275,7 +272,7 @@ def connection(address: str, port: int, password: str | None, username: str = ""
             decode_responses=True,
             retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
             single_connection_client=True,
-            **tls_options(),
+            **certificates.tls_options(),
             **certificates.checked(),
             **options,
         )
@@ -374,14 +371,3 @@ class Sentinel(_RedisOrSentinel):
                 return masters
         except redis.RedisError:
             return {}
-
-
-def tls_options() -> dict[str, Any]:
-    """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
-    ca_file = os.environ.get(TRUSTED_CA)
-    by_name = BY_ADDRESS not in os.environ
-    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
-    if UNVERIFIED in os.environ:
-        own, by_name = own | {"ssl_cert_reqs": "none"}, False
-    checks = {"ssl_check_hostname": by_name, "ssl_exclude_verify_flags": (ssl.VERIFY_X509_STRICT,)}  # see `tls.lenient`
-    return {"ssl": True, "ssl_ca_certs": ca_file, **checks, **own} if ca_file else {}

@@ -21,7 +21,7 @@ from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
-from chaosblink.products.redis.server import connection, tls_options
+from chaosblink.products.redis.server import connection
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
 from chaosblink.recording.files import APPLICATIONS
 from chaosblink.waiting import until
@@ -293,7 +293,7 @@ def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
     route = RedisRoute.of(spec)
     asking = _account(route.sentinel_username, route.sentinel_password_file) | _timeouts(spec)
-    client = _Sentinels(spec, sentinel_kwargs=asking, **tls_options()).master_for(
+    client = _Sentinels(spec, sentinel_kwargs=asking, **certificates.tls_options()).master_for(
         route.master or f"set-{number}", **_account(route.username, route.password_file), **_timeouts(spec)
     )
 
@@ -320,7 +320,7 @@ class _FromFile(redis.CredentialProvider):
 
 
 def _account(username: str, password_file: str) -> dict[str, Any]:
-    secured = tls_options() | certificates.checked()
+    secured = certificates.tls_options() | certificates.checked()
     if password_file and secret(password_file):
         return {"credential_provider": _FromFile(username, password_file), **secured}
     return {"username": username or None, "password": None, **secured}

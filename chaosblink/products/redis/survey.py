@@ -10,8 +10,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from chaosblink.components.server import Server
-from chaosblink.components.signs import ASKS_WITHIN_S, Door, Guess, Members, Told
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
 from chaosblink.instances import authority
 
 CLUSTER_MODE = "Redis Cluster (cluster mode) is not supported; only a master with replicas and Sentinels can be tested"
@@ -22,7 +21,7 @@ def ask(door: Door, kind: str) -> Told | None:
     """Return what the server behind a port says, with the first account that it accepts."""
     refusal = None
     for source, password in {"": "", **door.secrets}.items():
-        options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), ASKS_WITHIN_S)
+        options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), ASK_TIMEOUT_S)
         options |= {"password": password or None, "decode_responses": True, "retry": Retry(NoBackoff(), 0)}
         try:
             with redis.Redis(door.address, door.port, **options) as link:
@@ -63,7 +62,7 @@ def watching(sentinel: Told, servers: list[Told]) -> Told:
     return replace(sentinel, settings={"master": Guess(name, comment)}, waits_s=fitting[name])
 
 
-def unsupported(servers: Server) -> str:
+def unsupported(servers: RunningServers) -> str:
     """Return why the first server's mode cannot be tested."""
     with servers.client(first := servers.instances()[0]) as link:
         info = link.info()
@@ -75,7 +74,7 @@ def unsupported(servers: Server) -> str:
     return ""
 
 
-def replicas(servers: Server) -> Members:
+def replicas(servers: RunningServers) -> Members:
     """Compare the file with the servers that the Sentinels could promote. Run ids are the same under any address."""
     sentinels, listed = servers.neighbour("sentinel"), {}
     for instance in servers.instances():
@@ -97,7 +96,7 @@ def replicas(servers: Server) -> Members:
     return Members(sorted(unlisted.values()), problems[:1], may_pass=True)
 
 
-def sentinels(servers: Server) -> Members:
+def sentinels(servers: RunningServers) -> Members:
     """Compare the file with the Sentinels that vote."""
     instances, name = servers.instances(), servers.service.value("master")
     for instance in instances:

@@ -15,12 +15,13 @@ from chaosblink.conformance.charts.rules import (
     ChartFindings,
     ChartRelease,
     ChartSupport,
+    Expected,
     Undecided,
     Values,
     Violation,
     chart_rule,
 )
-from chaosblink.report.chart_reading import FAIL_OVER, START, Expected
+from chaosblink.recording.chart_results import FAIL_OVER, START
 
 KILL = "vault-leader-kill"
 _STORAGE = re.compile(r'(?m)(^|[{,])[ \t]*"?(storage|backend)"?[ \t]*[":={\w]')
@@ -140,7 +141,7 @@ def _raft_config(pods: Workload, home: str) -> str:
     return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'
 
 
-PRODUCT = ChartSupport(
+CHART_SUPPORT = ChartSupport(
     {"vault": "(?i)vault|bao_"}, _repairs, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",)
 )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import threading
+import time
 from collections.abc import Iterator
 from datetime import datetime
 from typing import Any
@@ -127,4 +127,4 @@ def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
             remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"
             yield Obstacle(f"{Answered(answer)}; {remedy}")
             return
-        threading.Event().wait(max(0.0, 1 / REQUESTS_A_SECOND - answer.elapsed.total_seconds()))  # the pace
+        time.sleep(max(0.0, 1 / REQUESTS_A_SECOND - answer.elapsed.total_seconds()))  # the pace

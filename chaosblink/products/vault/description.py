@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from chaosblink.components.advice import Advice, Cause, Failure, Likely
 from chaosblink.components.entry import (
@@ -19,16 +19,15 @@ from chaosblink.components.entry import (
     Values,
     with_system_ca,
 )
-from chaosblink.components.server import Library, Server
-from chaosblink.components.signs import INSTANCE, NAME, ContainerFacts, Door, Installer, Members, Signs, Told
+from chaosblink.components.installers import INSTANCE, NAME, Installer
+from chaosblink.components.server import Library
+from chaosblink.components.signs import ContainerFacts, Door, Members, RunningServers, Signs, Told
+from chaosblink.products.vault.api import ADMIN_TOKEN
 
 if TYPE_CHECKING:
     from chaosblink.products.vault import survey
 else:
     survey = Library("chaosblink.products.vault.survey")
-
-ADMIN_TOKEN = "admin_token"
-"""An optional token that may read `sys/storage/raft/autopilot/state`."""
 
 
 class VaultEntry(Entry):
@@ -69,15 +68,15 @@ class VaultSigns(Signs):
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door)
 
-    def unsupported(self, servers: Server) -> str:
+    def unsupported(self, servers: RunningServers) -> str:
         return survey.unsupported(servers)
 
-    def members(self, servers: Server) -> Members:
+    def members(self, servers: RunningServers) -> Members:
         return survey.members(servers)
 
-    def uses_tls(self, seen: ContainerFacts) -> bool:
+    def uses_tls(self, facts: ContainerFacts) -> bool:
         """Go by the address that the server's own command line uses."""
-        return "https:" in seen.plain.get("url", "")
+        return "https:" in facts.plain_values.get("url", "")
 
     def injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
         """Take only those with a template. The others hold a whole secret in Go's notation."""
@@ -95,7 +94,7 @@ SIGNS = VaultSigns(
     images="vault(-enterprise)?|openbao",
     commands=r"(^|[ /])(vault|bao) server",
     variables={"ca.crt": ("VAULT_CACERT", "BAO_CACERT"), "url": ("VAULT_ADDR", "BAO_ADDR")},
-    products=(
+    installers=(
         Installer("vault-helm", f"{NAME}=vault,component=server", (INSTANCE, NAME), ("component",)),
         Installer("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
     ),
@@ -106,11 +105,6 @@ AUTO_UNSEAL_FIX = (
     "plan a migration to auto-unseal, which needs the unseal keys, a restart of every server and a short outage; "
     "for a test, after_start can name a command that unseals it"
 )
-
-
-def seal_type(status: Mapping[str, Any]) -> str:
-    """Return the seal in `sys/seal-status`. Older servers report the type of their recovery keys, which is shamir."""
-    return "auto-unseal" if status["type"] == "shamir" and status.get("recovery_seal") else str(status["type"])
 
 
 class VaultAdvice(Advice):

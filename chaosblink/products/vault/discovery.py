@@ -24,14 +24,12 @@ from chaosblink.discovery.members import (
 )
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.file.urls import value_of
-from chaosblink.products.vault.description import ADMIN_TOKEN, VaultEntry
+from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS, RAFT
+from chaosblink.products.vault.description import VaultEntry
 from chaosblink.products.vault.server import Vault
-from chaosblink.products.vault.survey import RAFT
 from chaosblink.system.environment import CALLERS
 
 SCHEMES = VaultEntry.schemes
-_HA_STATUS = "sys/ha-status"
-"""It has each live member's address for clients. Raft also knows the dead ones, but only by their cluster port."""
 _PROGRAM = r"(vault|bao|openbao)\S* server"
 _VAULT, _OPENBAO = ("VAULT",), ("BAO", "VAULT")
 """The prefixes of the variables that each product's own client reads. The first one counts even if it is empty."""
@@ -99,7 +97,7 @@ def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, 
     (source, token), leader = _token(product), get("sys/leader")
     found = [asked]
     if leader.get("ha_enabled"):
-        status = get(_HA_STATUS, token)
+        status = get(HA_STATUS, token)
         leader = leader if leader.get("leader_address") else _unredacted(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
@@ -132,7 +130,7 @@ def _unredacted(status: dict[str, Any]) -> dict[str, Any]:
         if node["active_node"]:
             return {"leader_address": node["api_address"], "leader_cluster_address": node["cluster_address"]}
     if "permission denied" in str(status.get("errors")):
-        grant = f'`path "{_HA_STATUS}" {{ capabilities = ["read"] }}`'
+        grant = f'`path "{HA_STATUS}" {{ capabilities = ["read"] }}`'
         raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
     raise ConnectionError("it has no leader")
 
@@ -143,7 +141,7 @@ def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any
     live = {_place(each["cluster_address"]): _place(each["api_address"]) for each in nodes if each["api_address"]}
     if "data" not in raft:
         if not live:
-            grant = f'`path "{RAFT if raft else _HA_STATUS}" {{ capabilities = ["read"] }}`'
+            grant = f'`path "{RAFT if raft else HA_STATUS}" {{ capabilities = ["read"] }}`'
             raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
         raft = {"data": {"config": {"servers": [{"node_id": "", "address": authority(*each)} for each in live]}}}
     apart = _place(leader["leader_address"])[1] - _place(leader["leader_cluster_address"])[1]

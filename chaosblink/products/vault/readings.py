@@ -16,13 +16,10 @@ import aiohttp
 from chaosblink.components import certificate_rule
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Instance, instance_at, one_line
-from chaosblink.products.vault.description import ADMIN_TOKEN
+from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, HA_STATUS, RAFT
 from chaosblink.products.vault.server import Vault, client_address
-from chaosblink.products.vault.survey import RAFT
 from chaosblink.waiting import Timeout, until
 
-AUTOPILOT = "sys/storage/raft/autopilot/state"
-CONFIGURATION, HA_STATUS = "sys/config/state/sanitized", "sys/ha-status"
 _RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
 """One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
 _CATCHES_UP_S = 2.0

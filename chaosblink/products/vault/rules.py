@@ -28,8 +28,9 @@ from chaosblink.discovery.members import is_tied_to
 from chaosblink.instances import authority
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood
-from chaosblink.products.vault.description import AUTO_UNSEAL_FIX, seal_type
-from chaosblink.products.vault.readings import AUTOPILOT, Member, seal
+from chaosblink.products.vault.api import AUTOPILOT, CONFIGURATION, seal_type
+from chaosblink.products.vault.description import AUTO_UNSEAL_FIX
+from chaosblink.products.vault.readings import Member, seal
 
 _KILL = "vault-leader-kill"
 
@@ -194,7 +195,7 @@ def _to_add_a_device(servers: Servers, only: str) -> str:
     health = servers.read(readings.health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
     if health.is_openbao and not health.said["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
-        settings = servers.read(readings.Optional(readings.CONFIGURATION), servers.leader) or {}
+        settings = servers.read(readings.Optional(CONFIGURATION), servers.leader) or {}
         if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
             return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
     own = ["-local"] if health.said.get("enterprise") else []  # or else other clusters would get it too

@@ -15,11 +15,12 @@ from chaosblink.components.signs import Signs
 from chaosblink.components.waits import LEADER, Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, one_line
-from chaosblink.products.vault.description import ADMIN_TOKEN, ADVICE, SIGNS, VaultEntry
+from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, CONFIGURATION, RAFT
+from chaosblink.products.vault.description import ADVICE, SIGNS, VaultEntry
 
 HOST = "vault.blinkchamber.test"
 """The name in the servers' certificates if nothing describes them, as in the specs of earlier releases."""
-_FOR_THE_LEADER = "/v1/sys/storage/raft/configuration"
+_FOR_THE_LEADER = f"/v1/{RAFT}"
 """Only the leader answers this. Without a token, it refuses."""
 
 
@@ -95,7 +96,7 @@ class Vault(Server):
             return super().replication(led)
         [leader] = led
         try:
-            state = self.request(leader, "sys/storage/raft/autopilot/state", self.admin_token(leader))["data"]
+            state = self.request(leader, AUTOPILOT, self.admin_token(leader))["data"]
         except Exception as error:  # the HTTP client raises its own types
             self._token = ""
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
@@ -108,7 +109,7 @@ class Vault(Server):
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
         [leader] = [one for one, answer in self.answers().items() if answer.role == self.leading]
         token = self.service.value(ADMIN_TOKEN) or self.service.value("token")
-        raft = self.request(leader, "sys/config/state/sanitized", token)["data"]["storage"].get("raft", {})
+        raft = self.request(leader, CONFIGURATION, token)["data"]["storage"].get("raft", {})
         if raft.keys() <= {"max_entry_size"}:  # older versions show nothing else
             return []
         return [raft_wait(1000 * float(raft.get("performance_multiplier") or USUAL_MULTIPLIER))]

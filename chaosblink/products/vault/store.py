@@ -20,8 +20,8 @@ from chaosblink.history import DIRECT, kind_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
+from chaosblink.products.vault.api import seal_type
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.description import seal_type
 from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, VaultRoute, folder
 from chaosblink.waiting import Timeout, until
 

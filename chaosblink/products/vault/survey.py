@@ -11,12 +11,10 @@ from urllib.parse import urlsplit
 import httpx
 
 from chaosblink.components.questions import Http
-from chaosblink.components.server import Server
-from chaosblink.components.signs import ASKS_WITHIN_S, Door, Guess, Members, Told
+from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, RunningServers, Told
 from chaosblink.instances import Instance, authority, instance_at
-from chaosblink.products.vault.description import ADMIN_TOKEN, seal_type
+from chaosblink.products.vault.api import ADMIN_TOKEN, RAFT, seal_type
 
-RAFT = "sys/storage/raft/configuration"
 NO_FAILOVER = "its storage ({storage}) has no high availability, so no other server can take over; use Raft"
 UNSEAL = "after_start: ./unseal.sh http://{address}  # a killed server stays sealed unless this command unseals it"
 
@@ -28,7 +26,7 @@ def ask(door: Door) -> Told | None:
     for scheme in ("http", "https"):
         url = f"{scheme}://{authority(door.address, door.port)}/v1/sys"
         try:
-            with httpx.Client(base_url=url, verify=unverified, timeout=ASKS_WITHIN_S, trust_env=False) as link:
+            with httpx.Client(base_url=url, verify=unverified, timeout=ASK_TIMEOUT_S, trust_env=False) as link:
                 facts = _from_answers(link.get("/seal-status").json(), link.get("/leader").json())
         except (httpx.HTTPError, LookupError, TypeError, ValueError):
             continue
@@ -57,14 +55,14 @@ def _mode(seal: dict[str, Any], leader: dict[str, Any]) -> str:
     return NO_FAILOVER.format(storage=seal.get("storage_type", "unknown"))
 
 
-def unsupported(servers: Server) -> str:
+def unsupported(servers: RunningServers) -> str:
     """Return why the first server's storage cannot be tested."""
     first = servers.instances()[0]
     why = _mode(*(_read(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
     return why and f"{first.name}: {why}"
 
 
-def members(servers: Server) -> Members:
+def members(servers: RunningServers) -> Members:
     """Compare the file with the servers' cluster ids, and with Raft's voters if a token may read those."""
     instances = servers.instances()
     seals = {each: _read(servers, each, "sys/seal-status") for each in instances}
@@ -94,7 +92,7 @@ def _listed_as(member: dict[str, Any], instances: list[Instance]) -> str:
     return found.name if found else ""
 
 
-def _read(servers: Server, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
+def _read(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:
     usual = servers.asks(servers.known)
     assert isinstance(usual, Http)
     headers = (("x-vault-token", token),) if token else ()

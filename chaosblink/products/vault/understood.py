@@ -8,9 +8,8 @@ from typing import Any
 from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, NotUnderstood, Servers, Step, Unexamined, rule
 from chaosblink.products.vault import readings
 from chaosblink.products.vault import settings as vault_settings
-from chaosblink.products.vault.description import seal_type
-from chaosblink.products.vault.readings import CONFIGURATION, HA_STATUS, Optional
-from chaosblink.products.vault.survey import RAFT
+from chaosblink.products.vault.api import CONFIGURATION, HA_STATUS, RAFT, seal_type
+from chaosblink.products.vault.readings import Optional
 
 _AUTOPILOTS_SETTINGS = "sys/storage/raft/autopilot/configuration"
 _MOST_SKEW_S = 10

@@ -1,29 +1,24 @@
-"""Runs the program `helm`. Values reach it on its standard input, so the process list shows none."""
+"""Installs, upgrades and rolls back one Helm release, on top of the engine's `chaosblink.system.helm`."""
 
 from __future__ import annotations
 
 import json
 import re
-import shutil
 import subprocess
-import tempfile
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.chart.chart_names import kind_cache
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import for_tools
+from chaosblink.system.helm import KUBERNETES, call, error_line, find
 from chaosblink.system.locations import PLATFORM
 
 Values = dict[str, Any]
 OLDEST = 4
 """The first major version that applies objects on the server, which upgrades rely on (`cluster/values.py`)."""
-KUBERNETES = "1.34.3"
-"""The version for which a chart is rendered without a cluster."""
 REDIRECTING = ("HELM_KUBE", "HELM_DRIVER")
 """Prefixes of the variables with which Helm would use another cluster or store than the named context's Secrets."""
 CANCELLABLE = ("install", "upgrade")
@@ -38,10 +33,8 @@ class HelmError(PlatformError):
 @cache
 def program() -> str:
     """Return the path of Helm 4, from PATH or from kind's cache; PlatformError if there is none."""
-    for found in filter(None, (shutil.which("helm"), shutil.which("helm", path=str(kind_cache() / "bin")))):
-        said = subprocess.run([found, "version", "--short"], capture_output=True, text=True, check=False).stdout
-        if (major := re.match(r"v(\d+)", said)) and int(major[1]) >= OLDEST:
-            return found
+    if path := find(lambda major: major >= OLDEST):
+        return path
     raise PlatformError(
         f"missing program: helm {OLDEST} or later; put it on PATH (helm.sh/docs/intro/install), "
         f"or run {PLATFORM}/kind/helm.sh"
@@ -57,37 +50,17 @@ def run(
     """
     command = [path or program(), *arguments, *([] if values is None else ["--values=-"])]
     variables = {name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING)}
-    with tempfile.TemporaryFile() as stdin:
-        stdin.write(json.dumps(values, ensure_ascii=False).encode())
-        stdin.seek(0)
-        helm = subprocess.Popen(
-            command,
-            stdin=stdin,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env=variables,
-            encoding="utf-8",
-            errors="replace",
-            start_new_session=True,  # Ctrl-C must not reach a rollback
-        )
-    try:
-        output, errors = _until_it_ends(helm, meanwhile)
-    except BaseException:
+
+    def let_it_end(helm: subprocess.Popen[str]) -> None:
         if arguments[0] in CANCELLABLE:
             helm.terminate()
         helm.communicate()
-        raise
-    if helm.returncode:
-        reason = re.split(r"(?m)^Error: ", errors, maxsplit=1)[-1]  # warnings come first
-        raise HelmError(" ".join(reason.split()) or f"helm ended with {helm.returncode}")
-    return output
 
-
-def _until_it_ends(helm: subprocess.Popen[str], meanwhile: Callable[[], object]) -> tuple[str, str]:
-    while True:
-        with suppress(subprocess.TimeoutExpired):
-            return helm.communicate(timeout=1)
-        meanwhile()
+    stdin = json.dumps(values, ensure_ascii=False)
+    done = call(command, stdin, variables, meanwhile, let_it_end, own_session=True)  # Ctrl-C must not reach a rollback
+    if done.returncode:
+        raise HelmError(error_line(done.stderr) or f"helm ended with {done.returncode}")
+    return done.stdout
 
 
 def render(chart: Path, values: Values, name: str, namespace: str, check_schema: bool = False) -> dict[str, str]:

@@ -20,7 +20,7 @@ from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import installation
 from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
 from chaosblink.cli.options import clear_errors_of, progress
-from chaosblink.conformance.charts.helm import Chart
+from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide

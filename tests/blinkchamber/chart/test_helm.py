@@ -7,8 +7,8 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart.helm_syntax import of_file, of_set
-from chaosblink.conformance.charts.helm import Chart
 from chaosblink.conformance.charts.reading import read_chart
+from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.instances import PlatformError
 from chaosblink.system.locations import PLATFORM
 from chaosblink.waiting import until

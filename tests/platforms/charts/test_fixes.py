@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.conformance.charts.helm import Chart
 from chaosblink.conformance.charts.reading import read_chart
+from chaosblink.conformance.charts.renderer import Chart
 
 pytestmark = pytest.mark.usefixtures("has_helm")
 SHOP = Path(__file__).with_name("shop")

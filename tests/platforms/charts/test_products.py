@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.conformance.charts import reading
-from chaosblink.report.chart_reading import ChartResult
+from chaosblink.recording.chart_results import ChartResult
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
 Changes = dict[str, str]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.components.signs import COMPONENT, INSTANCE, NAME
+from chaosblink.components.installers import COMPONENT, INSTANCE, NAME
 from chaosblink.products.identity.entry import ZITADEL
 from chaosblink.products.postgresql.description import CRUNCHY
 from tests.support.described.shop import HERE, SLICES, box

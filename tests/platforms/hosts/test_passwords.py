@@ -24,8 +24,8 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.discovery.members import Member, seen_from_here
 from chaosblink.instances import Service
 from chaosblink.platforms.file import platform_file
+from chaosblink.products.postgresql import apis
 from chaosblink.products.postgresql import discovery as postgresql
-from chaosblink.products.postgresql.failover import apis
 from chaosblink.products.redis.store import sentinel_client
 from chaosblink.system.environment import CALLERS
 from chaosblink.system.text_files import FileError

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from chaosblink.components import passwords, rules
+from chaosblink.components import passwords
+from chaosblink.components.shared_calls import SharedCalls
 from tests.support.servers import postgresql_servers, redis_servers
 from tests.support.servers.patroni_servers import MISSING
 from tests.support.user_commands import chaosblink, written
@@ -128,5 +129,5 @@ def test_a_refusal_spares_other_passwords_and_servers_that_have_accepted_it():
 
 def test_the_wait_for_a_turn_does_not_count_against_a_server(monkeypatch):
     monkeypatch.setattr(passwords, "longest_wait_s", lambda: 60)
-    calls = rules.SharedCalls(within_s=-30)
+    calls = SharedCalls(within_s=-30)
     assert calls.result(calls.start(lambda: log_in(1, []))) == ""

@@ -6,8 +6,9 @@ import pytest
 
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Service
+from chaosblink.products.postgresql import apis
 from chaosblink.products.postgresql.description import PostgresqlEntry
-from chaosblink.products.postgresql.failover import apis, takeover
+from chaosblink.products.postgresql.failover import takeover
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from tests.support.servers.provider import serving
 

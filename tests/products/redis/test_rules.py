@@ -18,7 +18,8 @@ import psutil
 import pytest
 import redis
 
-from chaosblink.components.rules import LOSS, SharedCalls, rule
+from chaosblink.components.rules import LOSS, rule
+from chaosblink.components.shared_calls import SharedCalls
 from chaosblink.system import plugins
 from chaosblink.waiting import until
 from tests.support.claims import free_port

@@ -14,14 +14,7 @@ import httpx
 from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexamined
 from chaosblink.instances import Instance, Service
 from chaosblink.platforms.file.place_keys import CLUSTER, CONTAINERS
-from chaosblink.products.postgresql.failover.apis import (
-    Address,
-    EtcdNeedsLogin,
-    addresses,
-    ask,
-    ask_etcd_as_user,
-    inside,
-)
+from chaosblink.products.postgresql.apis import Address, EtcdNeedsLogin, addresses, ask, ask_etcd_as_user, inside
 from chaosblink.products.postgresql.failover.takeover import dies_with, is_loopback
 from chaosblink.products.postgresql.readings import Row
 from chaosblink.products.postgresql.server import Postgresql

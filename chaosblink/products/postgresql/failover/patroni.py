@@ -12,15 +12,14 @@ from functools import cached_property
 
 from chaosblink.components.rules import Assumed, Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
+from chaosblink.products.postgresql.apis import Address, PatroniPages, addresses
 from chaosblink.products.postgresql.description import PATRONI, SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import etcd, known
-from chaosblink.products.postgresql.failover.apis import Address, PatroniPages, addresses
 from chaosblink.products.postgresql.failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
+from chaosblink.products.postgresql.manager_defaults import PATRONI_DEFAULTS, PATRONI_PORT
 from chaosblink.products.postgresql.readings import ADMINISTRATOR, Row, answering
-from chaosblink.products.postgresql.waits import PATRONI as DEFAULTS
-from chaosblink.products.postgresql.waits import PATRONI_PORT
 
 _MOST_LAG = 1 << 20
 """The default of maximum_lag_on_failover, in bytes."""
@@ -148,7 +147,7 @@ class Patroni(Manager):
     def _is_cut_off(self, server: Instance) -> bool:
         now = self.state(server).own["now"].timestamp()
         return bool(
-            now - self._status(server).get("dcs_last_seen", now) > int(self._config.get("ttl", DEFAULTS["ttl"]))
+            now - self._status(server).get("dcs_last_seen", now) > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"]))
         )
 
     def objection(self, standby: Instance) -> Finding | None:

@@ -17,8 +17,8 @@ from psycopg.conninfo import conninfo_to_dict
 from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import readings, server_files
+from chaosblink.products.postgresql.apis import CONNECT_S
 from chaosblink.products.postgresql.failover import known
-from chaosblink.products.postgresql.failover.apis import CONNECT_S
 from chaosblink.products.postgresql.failover.takeover import Manager, dies_with, leads_elsewhere
 from chaosblink.products.postgresql.readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
 from chaosblink.products.postgresql.server import Postgresql

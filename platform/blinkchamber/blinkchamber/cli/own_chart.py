@@ -60,7 +60,7 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
 def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
     from blinkchamber.own_chart.planning import Request
     from blinkchamber.own_chart.run import run
-    from chaosblink.conformance.charts.helm import Chart
+    from chaosblink.conformance.charts.renderer import Chart
 
     if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands._is_given(name)]:
         raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")

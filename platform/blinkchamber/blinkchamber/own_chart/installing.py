@@ -17,8 +17,8 @@ from blinkchamber.own_chart.cluster import Kind, with_tools
 from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
 from blinkchamber.own_chart.planning import DEFINITION, Plan
 from blinkchamber.own_chart.watching import Progress, Watch
-from chaosblink.conformance.charts.helm import program
 from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
+from chaosblink.conformance.charts.renderer import program
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, names
 from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing

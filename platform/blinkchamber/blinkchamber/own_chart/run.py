@@ -17,10 +17,10 @@ from blinkchamber.own_chart.installing import Installation, installation
 from blinkchamber.own_chart.planning import Plan, Progress, Request, check_zitadel, planned
 from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
 from chaosblink.conformance.charts import identity, reading
-from chaosblink.conformance.live import RULES_OFF
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import path_keys
+from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.file.platform_file import LOCUSTFILE
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.redaction import without_secrets

@@ -13,11 +13,12 @@ import yaml
 from blinkchamber.own_chart import pods, stored_secrets, zitadel
 from blinkchamber.own_chart import vault as own_chart_vault
 from chaosblink import components
-from chaosblink.conformance.live import RULES_OFF
 from chaosblink.discovery import pods as inventory
-from chaosblink.discovery.pod_services import labels
+from chaosblink.discovery.labels import labels
+from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file import path_keys, platform_file
+from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.platforms.file.platform_file import NOT_SERVERS, Part, Parts
@@ -193,7 +194,7 @@ class SetUp:
                 guesses[each.kind] = _entry(each)
                 left_out |= {each.kind: why} if why and each.kind not in corrected else {}
                 if each.kind == IDENTITY:
-                    self._is_zitadel = bool(each.product.account)
+                    self._is_zitadel = bool(each.installer.extra_account_keys)
         for kind in (each for each in guesses if "secret" in corrected.get(each, {})):
             guesses[kind].pop("keys", None)  # they are those of another Secret
         content = _merged(guesses, corrections)
@@ -202,16 +203,16 @@ class SetUp:
             content[kind] = {"namespace": self._namespace} | usual | content[kind]
         return content, left_out
 
-    def _fits(self, found: inventory.PodGroup, corrected: Json) -> bool:
+    def _fits(self, found: PodGroup, corrected: Json) -> bool:
         """Return whether these servers may be the ones that a correction means."""
         is_there = found.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
         return is_there and (not selector or selects(selector, labels(found.pods[0])))
 
 
-def _entry(found: inventory.PodGroup) -> Json:
+def _entry(found: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
-    entry, own = found.entry(), f"chaosblink-{found.kind}"
+    entry, own = inventory.proposed_entry(found), f"chaosblink-{found.kind}"
     is_needless = not components.entry_of(found.kind).needs_account and own not in (found.around.secrets or ())
     return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", own))}
 

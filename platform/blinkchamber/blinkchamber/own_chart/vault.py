@@ -26,8 +26,8 @@ from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Member
+from chaosblink.products.vault.api import ADMIN_TOKEN, seal_type
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.description import ADMIN_TOKEN, seal_type
 from chaosblink.waiting import Timeout, require, until
 
 NAME = "chaosblink"

@@ -9,7 +9,6 @@ import os
 import platform
 import re
 import shutil
-import subprocess
 import sys
 import tarfile
 import tempfile
@@ -30,15 +29,13 @@ from chaosblink.conformance.charts.objects import (
 )
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.environment import for_tools
+from chaosblink.system.helm import KUBERNETES, Result, cached_program, call_briefly, find
 from chaosblink.system.state import write_private
 from chaosblink.system.yaml_files import kubernetes_documents
 
-PINNED, KUBERNETES = "4.2.0", "1.34.3"
-"""The Helm that is fetched if the user has none, and the version of Kubernetes for which charts are rendered."""
+PINNED = "4.2.0"
+"""The Helm that is fetched if the user has none."""
 DOWNLOADS = "https://get.helm.sh"
-WITHIN_S = 120
-"""Seconds for one call of Helm."""
 _BEFORE_THE_VALUES = re.compile(
     "release name|invalid release name|file '|validation: chart|library charts|an error occurred while checking for",
     re.IGNORECASE,
@@ -67,11 +64,9 @@ class RenderError(Exception):
 
 def program() -> str:
     """Return the user's Helm 3 or 4, or else the pinned one, which is fetched once."""
-    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    kept = Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink" / "kind") / "bin" / "helm"
-    for found in filter(None, (shutil.which("helm"), shutil.which(kept))):
-        if re.match(r"v?[34]\.", _call([found, "version", "--short"]).stdout):
-            return str(found)
+    if installed := find(lambda major: major in (3, 4)):
+        return installed
+    kept = cached_program()
     print(f"fetching Helm {PINNED} into {kept.parent}", file=sys.stderr)
     try:
         kept.parent.mkdir(parents=True, exist_ok=True)
@@ -87,7 +82,7 @@ def _from_conda_forge(folder: Path) -> Path | None:
     if not (micromamba := shutil.which("micromamba")):
         return None
     options = ["--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel=conda-forge"]
-    _call([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
+    call_briefly([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
     return made if (made := folder / "conda" / "bin" / "helm").exists() else None
 
 
@@ -105,24 +100,6 @@ def _downloaded(folder: Path) -> Path:
         (folder / "helm").write_bytes(member.read() if member else b"")
     (folder / "helm").chmod(0o755)
     return folder / "helm"
-
-
-def _call(command: list[Any], given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
-    environment = {name: value for name, value in for_tools(**variables).items() if name != "HELM_DEBUG"}
-    try:
-        return subprocess.run(
-            command,
-            input=given,
-            capture_output=True,
-            encoding="utf-8",
-            errors="replace",
-            env=environment,
-            timeout=WITHIN_S,
-            check=False,
-        )
-    except subprocess.TimeoutExpired:
-        name = f"{Path(command[0]).name} {command[1]}"
-        raise PlatformError(f"`{name}` has not ended within {WITHIN_S} s; run it yourself to see why") from None
 
 
 class Renderer:
@@ -147,8 +124,8 @@ class Renderer:
         write_private(copy := self._folder / f"values-{index}.yaml", self.texts[name].encode())
         return str(copy)
 
-    def _run(self, *words: str | Path, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
-        return _call([self._helm, *words], given, **variables)
+    def _run(self, *words: str | Path, given: str = "", **variables: str) -> Result:
+        return call_briefly([self._helm, *words], given, **variables)
 
     def _must(self, advice: str, *words: str | Path, **variables: str) -> None:
         """Run a command that gets no values."""
@@ -226,7 +203,7 @@ class Renderer:
     def _settings(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
-    def _template(self, *more: str, given: str = "") -> subprocess.CompletedProcess[str]:
+    def _template(self, *more: str, given: str = "") -> Result:
         where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES}"
         words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
         return self._run("template", *words, given=given)

@@ -8,24 +8,22 @@ import ssl
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import httpx
 
 from chaosblink.components import passwords
 from chaosblink.components.rules import NotChecked
+from chaosblink.components.server import Server
 from chaosblink.components.target import Target
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, Service, one_line
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES
 from chaosblink.products.postgresql import patroni_login
 
-if TYPE_CHECKING:
-    from chaosblink.products.postgresql.readings import Row
-    from chaosblink.products.postgresql.server import Postgresql
-
 importlib.import_module("httpcore")  # httpx would load it at the first request, which counts as the server's time
 
+Json = dict[str, Any]
 CONNECT_S = 0.9
 """Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
 _TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
@@ -84,7 +82,7 @@ def inside(target: Any, server: Instance, *words: str) -> str:
     return ""
 
 
-def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Row]:
+def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
     """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
     errors: list[httpx.HTTPError] = []
     for scheme in [at.scheme] if at.scheme else _schemes(service, product):
@@ -104,7 +102,7 @@ def ask(service: Service, product: str, at: Address, *paths: str, method: str = 
     raise errors[0]
 
 
-def ask_etcd_as_user(service: Service, at: Address, path: str) -> Row:
+def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
     """Log in to etcd once, and return the JSON of a path. Like etcdctl, check the name in its certificate."""
     if at.scheme == "http" and service.has("etcd_cert"):
         raise NotChecked(f"etcd on {at.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert")
@@ -135,7 +133,7 @@ def _client(service: Service, product: str, base: httpx.URL, checks_name: bool =
     return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False)
 
 
-def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Row:
+def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Json:
     """Send the login only to a server that asks for it."""
     answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
     needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
@@ -195,10 +193,10 @@ class PatroniPages:
     is_a_guess: bool = False
     """Whether it is only the usual port. At a shared address, that may be another program's."""
 
-    def __call__(self, servers: Postgresql, server: Instance) -> dict[str, Row]:
+    def __call__(self, servers: Server, server: Instance) -> dict[str, Json]:
         return self.read(servers.target, servers.service, server, *_PAGES)
 
-    def read(self, target: Target, service: Service, server: Instance, *paths: str) -> dict[str, Row]:
+    def read(self, target: Target, service: Service, server: Instance, *paths: str) -> dict[str, Json]:
         """Ask from this machine, or else in the server's own place."""
         refusal = None
         try:

@@ -1,0 +1,112 @@
+"""Runs the calls with which conformance rules read servers: in parallel, each only once, and within one deadline.
+
+A timeout must mean that a server is slow, and not that this machine is busy. So time in which our own process stalls
+does not count. Two measurements show a stall: the creating thread notes how late it wakes while it waits for results,
+and the kernel tells how long each calling thread has waited for a core.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, TypeVar
+
+from chaosblink.components import passwords
+
+T = TypeVar("T")
+_TICK_S = 0.05
+"""How often the creating thread wakes. Whatever exceeds two ticks is a stall."""
+_STALL_S = 0.3
+"""A call that fails while this process stalls for so many seconds may have timed out through no fault of the server."""
+_MOST_EXTRA_S = 30.0
+"""The seconds by which stalls may extend the deadline."""
+_RETRIES = 2
+
+
+def _queued_s(thread: int) -> float:
+    """Return how long one of our threads has waited for a core; 0 if it has ended, or the system is not Linux."""
+    with suppress(OSError):
+        return int(Path(f"/proc/self/task/{thread}/schedstat").read_bytes().split()[1]) / 1e9
+    return 0.0
+
+
+class SharedCalls:
+    """The calls of one pass over the rules. Each has a daemon thread, so that a hung server cannot hold up the exit."""
+
+    def __init__(self, within_s: float) -> None:
+        self._deadline = time.monotonic() + within_s
+        self._lock = threading.Lock()
+        self._started: dict[tuple[Any, ...], Future[Any]] = {}
+        """The future of each call, by its function and arguments."""
+        self._creator = threading.get_ident()
+        self._last_tick = time.monotonic(), 0.0
+        """When the creating thread last woke, and the sum of its stalls until then."""
+        self._excused_s = 0.0
+        """The longest time that a single call has lost to stalls."""
+        self._calling_threads = set[int]()
+
+    def start(self, function: Callable[..., T], *arguments: Any) -> Future[T]:
+        """Start a call and return its future. If the same call was started before, return that one's future."""
+
+        def call() -> None:
+            try:
+                future.set_result(function(*arguments))
+            except Exception as error:  # client libraries raise their own types
+                future.set_exception(error)
+
+        future: Future[T] = Future()
+        with self._lock:
+            if (first := self._started.setdefault((function, *arguments), future)) is future:
+                threading.Thread(target=call, daemon=True).start()
+        return first
+
+    def result(self, future: Future[T], extra_s: float = 0) -> T:
+        """Wait for a call's result; TimeoutError once the deadline is `extra_s` in the past."""
+        is_creator = threading.get_ident() == self._creator
+        while not future.done():
+            if (left := self._time_left_s() + extra_s) <= 0:
+                raise TimeoutError("no answer in time")
+            wait([future], min(left, _TICK_S) if is_creator else left)
+            if is_creator:
+                self._last_tick = time.monotonic(), self._stalled_s()
+        return future.result()
+
+    def fairly(self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1) -> T:
+        """Call a function, and retry it if it fails during a stall. A result that is no answer counts as a failure."""
+        began, thread = time.monotonic(), threading.get_native_id()
+        self._calling_threads.add(thread)
+
+        def lost_s() -> float:
+            return self._stalled_s() + _queued_s(thread)
+
+        for _ in range(_RETRIES):
+            retry_from = lost_s() + _STALL_S
+            try:
+                if is_answer(result := function(*arguments)) or lost_s() < retry_from:
+                    self._excuse(_queued_s(thread))
+                    return result
+            except Exception:  # client libraries raise their own types
+                if lost_s() < retry_from:
+                    raise
+            self._excuse(time.monotonic() - began)
+        return function(*arguments)
+
+    def _stalled_s(self) -> float:
+        """Return the sum of the creating thread's stalls, including one that is under way."""
+        woke_at, stalled_s = self._last_tick
+        return stalled_s + max(0, time.monotonic() - woke_at - 2 * _TICK_S)
+
+    def _excuse(self, seconds: float) -> None:
+        with self._lock:
+            self._excused_s = max(self._excused_s, seconds)
+
+    def _time_left_s(self) -> float:
+        """Return the time until the deadline, which moves by our stalls and by logins that wait for their turn."""
+        if (left := self._deadline + passwords.longest_wait_s() - time.monotonic()) > 0:
+            return left
+        queued_s = max(map(_queued_s, self._calling_threads.copy()), default=0)
+        return left + min(_MOST_EXTRA_S, self._stalled_s() + self._excused_s + queued_s)

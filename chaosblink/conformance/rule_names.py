@@ -1,0 +1,30 @@
+"""Checks that the rules which a platform file turns off under `rules_off` exist, so that a typo does not go unseen."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+
+from chaosblink import components
+from chaosblink.conformance.live import rules_of
+from chaosblink.platforms.file.file_schema import RULES_OFF
+from chaosblink.system import schemas
+from chaosblink.system.environment import DESCRIPTION
+
+
+def unknown_rules(rules_off: Mapping[str, str]) -> Iterator[str]:
+    """Yield a line for each key that names neither a rule for running servers nor one for charts."""
+    if DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
+        return
+    known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
+    for key in rules_off:
+        name = str(key).partition("/")[0]  # a setting's name may follow
+        if name not in known and name not in _chart_rule_names():
+            hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
+            yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
+
+
+def _chart_rule_names() -> list[str]:
+    from chaosblink.conformance.charts.reading import every_rule  # few files name one of these
+
+    return [rule.name for rule in every_rule()]

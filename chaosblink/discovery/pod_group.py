@@ -1,0 +1,79 @@
+"""A group of pods that `chaosblink describe` has recognized as one cluster of servers, and a selector for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from chaosblink import components
+from chaosblink.components.installers import UNKNOWN_INSTALLER, Installer
+from chaosblink.components.signs import Guess, Signs
+from chaosblink.discovery.labels import is_stable, labels, selects
+from chaosblink.platforms.file import label_selectors
+from chaosblink.platforms.kubernetes.api import Json
+
+
+@dataclass(frozen=True, slots=True)
+class NamespaceObjects:
+    """The other objects in the namespace of a group."""
+
+    pods: list[Json] = field(default_factory=list)
+    slices: list[Json] = field(default_factory=list)
+    """Its EndpointSlices."""
+    secrets: dict[str, list[str]] | None = None
+    """The keys of each Secret, by its name; None if the user may not list Secrets."""
+
+
+@dataclass(frozen=True, slots=True)
+class PodGroup:
+    """The pods that run the servers of one kind and of one installation."""
+
+    kind: str
+    port: int
+    owner: str
+    """What manages the pods, as in `StatefulSet db`."""
+    pods: list[Json]
+    services: list[Json]
+    """The Services that may lead to the pods."""
+    installer: Installer = UNKNOWN_INSTALLER
+    container: str = ""
+    """The name of the server's container in each pod."""
+    around: NamespaceObjects = field(default_factory=NamespaceObjects)
+
+    @property
+    def namespace(self) -> str:
+        return str(self.pods[0]["metadata"]["namespace"])
+
+    @property
+    def signs(self) -> Signs:
+        return components.KNOWN[self.kind].signs()
+
+    def selector(self) -> Guess:
+        """Return a selector for exactly these pods, whatever their roles. Its comment names any others it selects."""
+        common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
+        stable = {key: value for key, value in sorted(common.items()) if is_stable(key, value)}
+        terms = [f"{key}={value}" for key, value in sorted(self._first_choice(common, stable).items())]
+        also_selected = []
+        for other in (pod for pod in self.around.pods if pod not in self.pods):
+            if terms and label_selectors.selects(",".join(terms), labels(other)):
+                if term := next(self._terms_that_exclude(other, stable), ""):
+                    terms.append(term)
+                else:
+                    also_selected.append(other["metadata"]["name"])
+        return Guess(",".join(terms), f"a guess: it also selects {', '.join(also_selected)}" if also_selected else "")
+
+    def _first_choice(self, common: dict[str, str], stable: dict[str, str]) -> dict[str, str]:
+        """Return the installer's labels, or else the shortest selector of a Service, or else all stable labels."""
+        keys = (*self.installer.installation_labels, *self.installer.server_labels)
+        of_installer = {key: common[key] for key in keys if key in common}
+        to_all = [service for service in self.services if all(selects(service, pod) for pod in self.pods)]
+        selectors = [service["spec"]["selector"] for service in to_all]
+        lasting = [selector for selector in selectors if selector.items() <= stable.items()]
+        return of_installer or min(lasting, key=len, default=stable)
+
+    def _terms_that_exclude(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
+        """Yield terms that select these pods and not the other."""
+        yield from (f"{key}={value}" for key, value in stable.items() if labels(other).get(key) != value)
+        for key, value in sorted(labels(other).items()):
+            if is_stable(key, value) and all(labels(pod).get(key) != value for pod in self.pods):
+                yield f"{key}!={value}"

@@ -1,0 +1,29 @@
+"""Tells from a container's image, command and ports which kind of server it runs, without connecting to it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from chaosblink import components
+from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
+from chaosblink.components.signs import Signs
+
+
+def signs_by_kind() -> dict[str, Signs]:
+    """Return how to recognize each kind of server that a platform file can describe."""
+    return {kind: components.KNOWN[kind].signs() for kind in components.describable()}
+
+
+def server_kind(image: str, command: str, ports: Collection[int]) -> str:
+    """Return the kind of server in a container; empty if it is none, or if it is a pooler, a proxy or an exporter.
+
+    The command decides if it fits exactly one kind. Otherwise the image does, and then the ports.
+    """
+    if PROXY_OR_EXPORTER.search(name := image_name(image)):
+        return ""
+    known = signs_by_kind()
+    by_command = [kind for kind, signs in known.items() if signs.commands and re.search(signs.commands, command)]
+    by_image = [kind for kind, signs in known.items() if signs.images and re.fullmatch(signs.images, name)]
+    by_port = [kind for kind, signs in known.items() if set(signs.ports) & set(ports)]
+    return next((kinds[0] for kinds in (by_command, by_image, by_port) if len(kinds) == 1), "")

@@ -1,0 +1,87 @@
+"""The connection parameters of libpq that a platform file may set, and the options of other drivers that mean the same.
+
+A user may give us their application's URL, which can be written for JDBC, asyncpg or Prisma. Our clients use libpq, and
+must protect the password at least as well as that application does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from chaosblink.components.entry import (
+    Setting,
+    Values,
+    refuse_unknown_security,
+)
+
+CLIENT_CERTIFICATE = ("sslcert", "sslkey")
+SSLMODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
+SECONDS = Setting("whole seconds, as in 5", r"\d{1,5}")
+TIMEOUTS = {
+    **dict.fromkeys(("connect_timeout", "keepalives_idle", "keepalives_interval"), SECONDS),
+    "keepalives": Setting("0 or 1", "[01]"),
+    "keepalives_count": Setting("a number, as in 3", r"\d{1,3}"),
+    "tcp_user_timeout": Setting("milliseconds, as in 3000", r"\d{1,9}"),
+}
+"""The parameters of libpq that apply only to the stock clients. The probers have their own deadlines."""
+CRL = "sslcrl"
+NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
+"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
+_TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
+PROTECTIONS = {
+    "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
+    "require_auth": Setting("methods, as in scram-sha-256", r"!?[\w-]+(,!?[\w-]+)*", in_cluster=False),
+    "sslcertmode": Setting("disable, allow or require", "disable|allow|require", in_cluster=False),
+    "sslnegotiation": Setting("postgres or direct", "postgres|direct", in_cluster=False),
+    **dict.fromkeys(("ssl_min_protocol_version", "ssl_max_protocol_version"), _TLS_VERSION),
+}
+"""Besides `sslmode`, the parameters of libpq that can keep a password from a server."""
+SECURITY_PARAMETERS = ("sslmode", "sslrootcert", CRL, *CLIENT_CERTIFICATE, *PROTECTIONS)
+UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
+"""Such parameters that our clients cannot follow, each with the values that demand something."""
+_HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
+"""Without these options, a login is as safe or fails."""
+TLS_MODES = ("require", "verify-ca", "verify-full")
+LIBPQ_SETTINGS = {
+    **PROTECTIONS,
+    "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
+    "target_session_attrs": Setting("read-write, primary or any", "read-write|primary|any", in_cluster=False),
+    **TIMEOUTS,
+    "options": Setting("a session's options, as in -c search_path=shop", in_cluster=False),
+}
+"""They mean what they mean in libpq."""
+OTHER_DRIVERS = {
+    **{("ssl", value): {"sslmode": "verify-full"} for value in ("true", "1", "")},
+    **{("ssl", value): {} for value in ("false", "0")},
+    **{("ssl", mode): {"sslmode": mode} for mode in SSLMODES},
+    ("ssl", "no-verify"): {"sslmode": "require"},
+    ("requiressl", "1"): {"sslmode": "require"},
+    ("requiressl", "0"): {},
+    ("sslaccept", "strict"): {"sslmode": "verify-full"},
+    ("sslaccept", "accept_invalid_certs"): {},
+    **{("sslfactory", f"org.postgresql.ssl.{name}Factory"): {} for name in ("LibPQ", "NonValidating")},
+    **{("channelBinding", mode): {"channel_binding": mode} for mode in ("disable", "prefer", "require")},
+    **{("gssEncMode", mode): {} for mode in ("disable", "allow", "prefer")},
+    ("sslmode", "no-verify"): {"sslmode": "require"},
+    ("sslrootcert", "system"): {"sslmode": "verify-full"},
+    ("targetServerType", "primary"): {"target_session_attrs": "read-write"},
+    ("targetServerType", "master"): {"target_session_attrs": "read-write"},
+}
+"""Options in the URLs of JDBC, asyncpg, node-postgres and newer libpq, and the settings that they stand for."""
+
+
+def as_libpq_parameters(options: Mapping[str, str]) -> Values:
+    """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
+    pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
+    own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
+    refuse_unknown_security(own, (*SECURITY_PARAMETERS, *UNSUPPORTED, *_HARMLESS))
+    meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
+    found = {name: value for each in (*meanings, own) for name, value in each.items()}
+    if own.get("sslmode", "prefer") not in SSLMODES:
+        raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
+    # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
+    yields = own.get("sslmode") in TLS_MODES
+    others = (OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (yields and pair == ("ssl", "true")))
+    if modes := [each["sslmode"] for each in (*others, own) if "sslmode" in each]:
+        found["sslmode"] = max(modes, key=SSLMODES.index)
+    return found | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})
