@@ -1,4 +1,7 @@
-"""`run --find-load`: measures the capacity, and bisects for the highest load at which a fault breaks no promise."""
+"""`run --find-load`: measures the capacity, and bisects for the highest load at which a fault breaks no promise.
+
+Each step is an ordinary run of one experiment at a share of the capacity, in its own folder below that of the search.
+"""
 
 from __future__ import annotations
 
@@ -56,36 +59,36 @@ def search(
     if why := resolver.on(target, chosen, options).refusals.get(experiment.name):
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
     with target.hold():
-        most = capacity.measured(target, progress)
-    found = Search(experiment.name, experiment.title, most, allowed_cores(), _shares_cores(target))
+        capacity_per_s = capacity.measured(target, progress)
+    result = Search(experiment.name, experiment.title, capacity_per_s, allowed_cores(), _shares_cores(target))
     folder = run_folder.place(f"{target.kind}-highest-load")
     folder.mkdir(parents=True, exist_ok=True)
 
     def step(load: float) -> Step:
-        progress(f"trying {load:g} of {most:.0f} requests a second")
+        progress(f"trying {load:g} of {capacity_per_s:.0f} requests a second")
         place = folder / highest_load.folder_of(load)
         if place.exists():
             progress("this is the second try, because service was not normal before the fault")
             place.rename(f"{place}-first-try")
         run(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), place)
-        return highest_load.step_of(place, load, _stays_unwell(target, experiment, progress))
+        return highest_load.step_of(place, load, _lasting_trouble(target, experiment, progress))
 
     try:
-        for each in bisection(most, step):
-            found.steps.append(each)
-        found = replace(found, finished=True)
+        for each in bisection(capacity_per_s, step):
+            result.steps.append(each)
+        result = replace(result, finished=True)
     finally:
-        click.echo(f"\n{' '.join(found.sentences())}\nreport: {highest_load.write(folder, found)}")
-        run_folder._leave_verdict("PASSED" if found.succeeded else "FAILED", folder / "index.html")
-    return 0 if found.succeeded else 1
+        click.echo(f"\n{' '.join(result.sentences())}\nreport: {highest_load.write(folder, result)}")
+        run_folder._leave_verdict("PASSED" if result.succeeded else "FAILED", folder / "index.html")
+    return 0 if result.succeeded else 1
 
 
-def bisection(most: float, step: Callable[[float], Step]) -> Iterator[Step]:
-    """Yield the steps. The search ends early if the platform stays unwell, because no later step could begin."""
+def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[Step]:
+    """Yield the steps. The search ends early if the platform does not recover, because no later step could begin."""
     low, high, tried = 0.0, 100.0, set()
     for _ in range(STEPS):
         percent = (low + high) / 2
-        if (load := rates.share_of(most, percent)) in tried:
+        if (load := rates.share_of(capacity_per_s, percent)) in tried:
             return
         tried.add(load)
         last = step(load)
@@ -102,23 +105,24 @@ def _shares_cores(target: Target) -> bool | None:
     return any(target.whereabouts(each) or each.address.startswith("127.") for each in target.instances()) or None
 
 
-def _stays_unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
+def _lasting_trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Wait without load until the servers are redundant and every path is served; otherwise return what is wrong."""
     why = ""
 
-    def well() -> bool:
+    def is_healthy() -> bool:
         nonlocal why
-        before, why = why, _unwell(target, experiment, progress)
+        before, why = why, _trouble(target, experiment, progress)
         if why and not before:
             progress(f"waiting up to {HEALS_WITHIN_S:g} s without load: {why}")
         return not why
 
     with target.hold(), suppress(Timeout):
-        until(well, HEALS_WITHIN_S, "the platform is healthy", every=5.0)
+        until(is_healthy, HEALS_WITHIN_S, "the platform is healthy", every=5.0)
     return why
 
 
-def _unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
+def _trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
+    """Return why the platform is not healthy now; empty if it is."""
     hit = {experiment.component, components.store_for(experiment.component)}
     for name in sorted(hit & {each.component for each in target.instances()}):
         if not (answer := components.of(target, name).redundant()).ok:

@@ -1,4 +1,7 @@
-"""A child process of the run (clients, observer, Locust, Chaos Toolkit) that never outlives it."""
+"""Starts and stops a child process of the run (clients, observer, Locust, Chaos Toolkit), which never outlives it.
+
+`ChildProcess` is the run's side. `watch`, `take_precedence` and `quieten` are for use inside such a child.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +62,7 @@ class ChildProcess:
     ) -> None:
         self.name, self.log, self._may_exit = name, log, may_exit
         self.status: dict[str, dict[str, int]] = {}
+        """For each client path, the child's latest count of operations that were `due`, `ok`, `fail` or `unknown`."""
         self._sent: set[int] = set()
         """The signals with which we have stopped it."""
         self._process = _start(command, log, {**os.environ, **(env or {})})
@@ -114,12 +118,22 @@ class ChildProcess:
         """Whether the process has ended in a way that we neither expected nor caused."""
         if (code := self._process.poll()) is None:
             return False
-        return code < 0 and -code not in self._sent if self._sent or self._may_exit else True
+        if self._sent or self._may_exit:  # then only a signal from elsewhere is a surprise
+            return code < 0 and -code not in self._sent
+        return True
 
     @property
     def ended(self) -> bool:
         """Whether the process has ended."""
         return self._process.poll() is not None
+
+    def cpu_s(self) -> float:
+        """Return the CPU seconds that the process itself has used; PlatformError if it has ended."""
+        import psutil  # the programs that only import `watch` from here do not need it
+
+        self.check()
+        times = psutil.Process(self._process.pid).cpu_times()
+        return float(times.user + times.system)
 
     def wait(self, within: float) -> int:
         """Wait until it exits and return the exit code; subprocess.TimeoutExpired if it does not."""
@@ -151,7 +165,7 @@ async def watch(stopping: asyncio.Event) -> None:
     mode = os.fstat(sys.stdin.fileno()).st_mode if sys.stdin else 0
     # only a pipe or socket shows that the parent is gone
     if stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode):
-        loop.add_reader(sys.stdin.fileno(), _read, loop, stopping)
+        loop.add_reader(sys.stdin.fileno(), _stop_at_end_of_input, loop, stopping)
     parent = os.getppid()
     while True:
         await asyncio.sleep(0.5)
@@ -185,7 +199,7 @@ def quieten(loop: asyncio.AbstractEventLoop) -> None:
     loop.set_exception_handler(report)
 
 
-def _read(loop: asyncio.AbstractEventLoop, stopping: asyncio.Event) -> None:
+def _stop_at_end_of_input(loop: asyncio.AbstractEventLoop, stopping: asyncio.Event) -> None:
     if not os.read(sys.stdin.fileno(), 4096):
         loop.remove_reader(sys.stdin.fileno())
         stopping.set()

@@ -49,11 +49,12 @@ class Forked:
     def __init__(self, module: str, arguments: list[str], errors: IO[bytes], env: dict[str, str]) -> None:
         """Standard error goes to `errors`."""
         _ensure_server()
-        theirs_in, stdin = _context.Pipe(duplex=False)
-        stdout, theirs_out = _context.Pipe(duplex=False)
-        streams = theirs_in, theirs_out, Connection(os.dup(errors.fileno()), readable=False)
+        child_stdin, stdin = _context.Pipe(duplex=False)
+        stdout, child_stdout = _context.Pipe(duplex=False)
+        streams = child_stdin, child_stdout, Connection(os.dup(errors.fileno()), readable=False)
         self._process = _context.Process(target=_run, args=(module, arguments, streams, env), daemon=True)
         self._process.start()
+        self.pid = self._process.pid
         for stream in streams:
             stream.close()
         self.stdin, self.stdout = _file(stdin, "wb"), _file(stdout, "rb")
@@ -94,6 +95,7 @@ def _end_with_the_run() -> None:
 
 
 def _run(module: str, arguments: list[str], streams: tuple[Connection, ...], env: dict[str, str]) -> None:
+    """Become the program in the forked process: take over its streams and environment, and run its module."""
     gc.freeze()  # a collection would copy every page of the libraries' objects
     os.setsid()
     threading.Thread(target=_end_with_the_run, daemon=True).start()

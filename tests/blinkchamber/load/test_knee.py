@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
+from blinkchamber.load.steps import Knee, Step, knee, summarised, users_of_steps
+from chaosblink.history import read_requests
+from chaosblink.runs.load_step import Measurement
 
-SECOND = 1_000_000_000
 IDLE_MS = 10.0
 
 
@@ -70,11 +71,10 @@ def line(at_ms: float, step: str = "introspect", took_ms: float = 5, ok: bool = 
     return {"start": end - int(took_ms * 1e6), "end": end, "step": step, "ok": ok}
 
 
-def test_a_step_counts_what_ended_in_its_window_and_leaves_preparations_out() -> None:
+def test_a_step_leaves_preparations_out() -> None:
     inside = [line(1000 + 10 * n, took_ms=1 + n % 10) for n in range(100)]
     logins = [line(1500, "token"), line(1600, "token"), line(1700, "token", ok=False)]
-    outside = [line(999), line(3000), line(1500, "machine-setup")]
-    step = summarised(3, inside + logins + outside, Window(SECOND, 3 * SECOND), 0.5, 1.8)
+    step = summarised(3, Measurement([*inside, *logins, line(1500, "machine-setup")], 2, 0.5, 1.8))
     assert (step.users, step.seconds, step.requests_per_s, step.logins_per_s) == (3, 2, 51, 1)
     assert (step.failed, step.operations["token"].failed) == (1, 1)
     assert set(step.operations) == {"introspect", "token"}
@@ -85,10 +85,10 @@ def test_a_step_counts_what_ended_in_its_window_and_leaves_preparations_out() ->
 
 def test_an_almost_empty_step_is_not_a_measurement() -> None:
     with pytest.raises(ValueError, match="only 5 requests"):
-        summarised(1, [line(1000 + n) for n in range(5)], Window(SECOND, 2 * SECOND), 0.1, 0.1)
+        summarised(1, Measurement([line(1000 + n) for n in range(5)], 1, 0.1, 0.1))
 
 
 def test_a_line_cut_off_by_the_end_is_left_out(tmp_path: Path) -> None:
     file = tmp_path / "users.jsonl"
     file.write_text('{"step": "token"}\n{"step": "tok')
-    assert read(file) == [{"step": "token"}]
+    assert read_requests(file) == [{"step": "token"}]

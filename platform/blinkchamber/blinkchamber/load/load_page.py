@@ -1,4 +1,8 @@
-"""The page of a search for the knee, rendered from knee.json alone, with its charts."""
+"""Renders the HTML page of `chaosblink load` from knee.json alone, with its two charts.
+
+That file has the figures of each step (a number of Locust users) and the knee: the step after which throughput stopped
+growing. It may be incomplete or edited, so every value is checked, and the page lists what is missing.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from blinkchamber.load.steps import KNEE_FILE
 from chaosblink.publish.outputs import write_page
 from chaosblink.report import conditions
 from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
@@ -36,12 +41,15 @@ def logins(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
     """
     if not steps or lacking(steps, LOGINS_NEED):
         return None
-    each = steps[0]["logins_per_s"] / steps[0]["users"]
+    per_user = steps[0]["logins_per_s"] / steps[0]["users"]
     note = (
         "Logins per second. Offered: what the users would reach if each stayed as fast as in the first step; they wait"
         " for every answer and then continue at once."
     )
-    series = {"achieved": [step["logins_per_s"] for step in steps], "offered": [each * step["users"] for step in steps]}
+    series = {
+        "achieved": [step["logins_per_s"] for step in steps],
+        "offered": [per_user * step["users"] for step in steps],
+    }
     return _lines("Logins offered and achieved", steps, series, knee_users, note)
 
 
@@ -77,13 +85,12 @@ def _lines(
             shift, anchor = (-5, "end") if knee_users > x.high / 2 else (5, "start")
             canvas.text(x(knee_users) + shift, top + 11, knee, "fail", anchor)
 
-    said = [
+    spoken = [
         f"{at} users: {name} {value:,.1f}" for name in series for at, value in zip(users, series[name], strict=True)
     ]
-    return chart(title, "; ".join([*said, knee]), draw, note)
+    return chart(title, "; ".join([*spoken, knee]), draw, note)
 
 
-KNEE = "knee.json"
 NOT_TOLD = "not told"
 BUSY = 0.9
 """A machine, or the core of a load generator, counts as saturated above this share."""
@@ -116,93 +123,102 @@ def render(folder: Path) -> Path:
 
     The page lists what knee.json lacks, and draws no line for it.
     """
-    said = text_files.read_json(folder / KNEE)
-    if not isinstance(said, dict):
-        raise text_files.FileError(f"{folder / KNEE} holds no measurement")
-    text_files.check_format(said, folder / KNEE)
-    return write_page(folder, Path(__file__).with_name("load.html.j2"), **_view(said, folder.resolve().name))
+    result = text_files.read_json(folder / KNEE_FILE)
+    if not isinstance(result, dict):
+        raise text_files.FileError(f"{folder / KNEE_FILE} holds no measurement")
+    text_files.check_format(result, folder / KNEE_FILE)
+    return write_page(folder, Path(__file__).with_name("load.html.j2"), **_view(result, folder.resolve().name))
 
 
-def _view(said: Facts, folder: str) -> dict[str, Any]:
-    steps = [step for step in said.get("steps") or [] if isinstance(step, dict)]
-    knee = said.get("knee") if isinstance(said.get("knee"), dict) else None
-    at = next((step for step in steps if knee and step.get("users") == knee.get("users")), None)
-    users = knee["users"] if knee and at else None
+def _view(result: Facts, folder: str) -> dict[str, Any]:
+    """Return the variables of the template."""
+    steps = [step for step in result.get("steps") or [] if isinstance(step, dict)]
+    knee = result.get("knee") if isinstance(result.get("knee"), dict) else None
+    knee_step = next((step for step in steps if knee and step.get("users") == knee.get("users")), None)
+    users = knee["users"] if knee and knee_step else None
     charts = [logins(steps, users), latency(steps, users)]
     return {
-        "headline": _headline(said, steps, knee, at),
-        "numbers": _numbers(said, steps, at),
-        "facts": _facts(said),
-        "missing": _missing(said, steps, knee, at),
+        "headline": _headline(result, steps, knee, knee_step),
+        "numbers": _numbers(result, steps, knee_step),
+        "facts": _facts(result),
+        "missing": _missing(result, steps, knee, knee_step),
         "charts": list(filter(None, charts)),
         "columns": [(name, unit) for name, unit, _, _ in COLUMNS],
-        "rows": [[_told(step, key, shape) for _, _, key, shape in COLUMNS] for step in steps],
+        "rows": [[_formatted(step, key, shape) for _, _, key, shape in COLUMNS] for step in steps],
         "operations": _operations(steps),
-        "limit": _limit(said, at),
-        "conditions": conditions.pairs({key: said[key] for key in said if key not in ("steps", "knee", "wall")}),
-        "when": conditions.moment(said.get("wall")),
+        "limit": _limit(result, knee_step),
+        "conditions": conditions.pairs({key: result[key] for key in result if key not in ("steps", "knee", "wall")}),
+        "when": conditions.moment(result.get("wall")),
         "folder": folder,
     }
 
 
-def _headline(said: Facts, steps: list[Facts], knee: Facts | None, at: Facts | None) -> Headline:
-    if knee and at:
+def _headline(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: Facts | None) -> Headline:
+    if knee and knee_step:
         why = knee.get("why") or "the reason was not recorded"
-        return Headline(f"Knee at {at['users']} users", f"Beyond it {why}.", "kept")
-    if "knee" in said and said["knee"] is None and steps:
-        most = _told(steps[-1], "users", "d")
+        return Headline(f"Knee at {knee_step['users']} users", f"Beyond it {why}.", "kept")
+    if "knee" in result and result["knee"] is None and steps:
+        most = _formatted(steps[-1], "users", "d")
         return Headline("No knee found", f"Up to {most} users, throughput still grew with their number.", "unknown")
     return Headline("Unknown", "The measurement does not say whether there was a knee, so none is claimed.", "unknown")
 
 
-def _numbers(said: Facts, steps: list[Facts], at: Facts | None) -> list[tuple[str, str]]:
+def _numbers(result: Facts, steps: list[Facts], knee_step: Facts | None) -> list[tuple[str, str]]:
     """Return the figures beside the headline: at the knee, or at the last step where there is none."""
-    shown, where = at or (steps[-1] if steps else {}), "at the knee" if at else "at the last step"
-    drives = said.get("generator") if isinstance(said.get("generator"), dict) else {}
+    shown, where = knee_step or (steps[-1] if steps else {}), "at the knee" if knee_step else "at the last step"
+    generator = result.get("generator") if isinstance(result.get("generator"), dict) else {}
     return [
-        (f"requests/s {where}", _told(shown, "requests_per_s", ",.0f")),
-        (f"logins/s {where}", _told(shown, "logins_per_s", ",.1f")),
-        (f"ms, median {where}", _told(shown, "median_ms", ",.1f")),
-        ("requests/s per core of the load generator", _told(drives or {}, "requests_per_core", ",.0f")),
+        (f"requests/s {where}", _formatted(shown, "requests_per_s", ",.0f")),
+        (f"logins/s {where}", _formatted(shown, "logins_per_s", ",.1f")),
+        (f"ms, median {where}", _formatted(shown, "median_ms", ",.1f")),
+        ("requests/s per core of the load generator", _formatted(generator or {}, "requests_per_core", ",.0f")),
     ]
 
 
-def _facts(said: Facts) -> list[tuple[str, str]]:
-    mix = said.get("mix") if isinstance(said.get("mix"), dict) else {}
+def _facts(result: Facts) -> list[tuple[str, str]]:
+    mix = result.get("mix") if isinstance(result.get("mix"), dict) else {}
     named = {
-        "Target": said.get("target"),
-        "When": conditions.moment(said.get("wall")),
-        "Cores of the machine": said.get("cores"),
-        "Identity": said.get("identity"),
+        "Target": result.get("target"),
+        "When": conditions.moment(result.get("wall")),
+        "Cores of the machine": result.get("cores"),
+        "Identity": result.get("identity"),
         "Mix": (mix or {}).get("name"),
-        "Seconds per step": said.get("seconds_of_a_step"),
+        "Seconds per step": result.get("seconds_of_a_step"),
     }
     return [(name, NOT_TOLD if value in (None, "") else str(value)) for name, value in named.items()]
 
 
-def _missing(said: Facts, steps: list[Facts], knee: Facts | None, at: Facts | None) -> list[str]:
+def _missing(result: Facts, steps: list[Facts], knee: Facts | None, knee_step: Facts | None) -> list[str]:
     if not steps:
         return ["no step was recorded"]
-    found = [] if "knee" in said else ["whether there was a knee"]
-    if knee and not at:
-        found.append(f"the knee is at {knee.get('users', NOT_TOLD)} users, and no step had so many")
-    return found + lacking(steps, list(dict.fromkeys((*LOGINS_NEED, *LATENCY_NEEDS))))
+    missing = [] if "knee" in result else ["whether there was a knee"]
+    if knee and not knee_step:
+        missing.append(f"the knee is at {knee.get('users', NOT_TOLD)} users, and no step had so many")
+    return missing + lacking(steps, list(dict.fromkeys((*LOGINS_NEED, *LATENCY_NEEDS))))
 
 
 def _operations(steps: list[Facts]) -> list[list[str]]:
     """Return a row for each kind of request and step."""
-    told = [(step, step["operations"]) for step in steps if isinstance(step.get("operations"), dict)]
+    of_steps = [(step, step["operations"]) for step in steps if isinstance(step.get("operations"), dict)]
     return [
-        [name, _told(step, "users", "d"), *(_told(operations[name], key, shape) for key, shape in OF_OPERATION)]
-        for name in sorted({name for _, operations in told for name in operations})
-        for step, operations in told
+        [
+            name,
+            _formatted(step, "users", "d"),
+            *(_formatted(operations[name], key, shape) for key, shape in OF_OPERATION),
+        ]
+        for name in sorted({name for _, operations in of_steps for name in operations})
+        for step, operations in of_steps
         if isinstance(operations.get(name), dict)
     ]
 
 
-def _limit(said: Facts, at: Facts | None) -> str:
-    """Return whose knee it is: a saturated machine or load generator would show one for any platform."""
-    machine, generator, cores = (at or {}).get("machine_cores"), (at or {}).get("generator_cores"), said.get("cores")
+def _limit(result: Facts, knee_step: Facts | None) -> str:
+    """Say what limited the load: a saturated machine or load generator would show a knee for any platform."""
+    machine, generator, cores = (
+        (knee_step or {}).get("machine_cores"),
+        (knee_step or {}).get("generator_cores"),
+        result.get("cores"),
+    )
     if not (is_number(machine) and is_number(generator) and is_number(cores)):
         return ""
     used = f"At the knee the load generator used {generator:.2f} cores, the whole machine {machine:.2f} of {cores}"
@@ -213,8 +229,8 @@ def _limit(said: Facts, at: Facts | None) -> str:
     return f"{used}: neither of them was at its limit."
 
 
-def _told(of: Facts, name: str, shape: str) -> str:
-    value = of.get(name)
+def _formatted(figures: Facts, name: str, shape: str) -> str:
+    value = figures.get(name)
     if not is_number(value):
         return NOT_TOLD
     return format(round(value) if shape.endswith("d") else value, shape)

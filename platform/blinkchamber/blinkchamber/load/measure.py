@@ -1,4 +1,8 @@
-"""Runs the load steps, each in its own Locust process, because importing Locust patches the standard library."""
+"""The work of `chaosblink load`: builds the command of the user's own Locust, or searches for the knee.
+
+The knee is the number of users beyond which throughput stops growing. Each step of the search has its own Locust
+process, because importing Locust patches the standard library. A mix is the shares of the users' operations.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,6 @@ import json
 import os
 import runpy
 import socket
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
@@ -19,14 +22,14 @@ from typing import Any
 
 import psutil
 
-from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
+from blinkchamber.load.steps import KNEE_FILE, Knee, Step, knee, summarised, users_of_steps
 from chaosblink import components
-from chaosblink.clients.locust import SCRIPT, against, alone, environment
+from chaosblink.clients.locust import SCRIPT, against, headless
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
+from chaosblink.runs import load_step
 from chaosblink.system import text_files
-from chaosblink.system.environment import clean
-from chaosblink.waiting import until
+from chaosblink.system.child_process import ChildProcess
 
 
 def mixes() -> dict[str, Any]:
@@ -42,14 +45,14 @@ def command(target: Target, *options: str) -> list[str]:
 
 def check_ports(options: Sequence[str]) -> None:
     """Raise PlatformError if a port that Locust needs with these options is taken."""
-    told = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     for flag in ("--headless", "--worker", "--master"):
-        told.add_argument(flag, action="store_true")
-    told.add_argument("--web-host", default="*")
-    told.add_argument("--web-port", "-P", default=os.environ.get("LOCUST_WEB_PORT", "8089"))
-    told.add_argument("--master-bind-host", default="*")
-    told.add_argument("--master-bind-port", default=os.environ.get("LOCUST_MASTER_BIND_PORT", "5557"))
-    chosen = told.parse_known_args(options)[0]
+        parser.add_argument(flag, action="store_true")
+    parser.add_argument("--web-host", default="*")
+    parser.add_argument("--web-port", "-P", default=os.environ.get("LOCUST_WEB_PORT", "8089"))
+    parser.add_argument("--master-bind-host", default="*")
+    parser.add_argument("--master-bind-port", default=os.environ.get("LOCUST_MASTER_BIND_PORT", "5557"))
+    chosen = parser.parse_known_args(options)[0]
     if not (chosen.headless or chosen.worker or os.environ.get("LOCUST_HEADLESS")):
         _check_port("--web-port", chosen.web_host, chosen.web_port)
     if chosen.master:
@@ -91,19 +94,19 @@ def find_knee(target: Target, folder: Path, plan: Plan, progress: Callable[[str]
     """
     folder.mkdir(parents=True, exist_ok=True)
     steps: list[Step] = []
-    found: Knee | None = None
+    reached: Knee | None = None
     for users in users_of_steps(plan.first, plan.most):
         steps.append(_step(target, folder, plan, users))
-        progress(told(steps[-1]))
-        found = knee(steps)
-        if found:
+        progress(_one_line(steps[-1]))
+        reached = knee(steps)
+        if reached:
             break
-    file = folder / "knee.json"
-    file.write_text(json.dumps(_described(target, plan, steps, found), indent=1) + "\n", encoding="utf-8")
+    file = folder / KNEE_FILE
+    file.write_text(json.dumps(_described(target, plan, steps, reached), indent=1) + "\n", encoding="utf-8")
     return file
 
 
-def told(step: Step) -> str:
+def _one_line(step: Step) -> str:
     """Return a step's figures in one line."""
     return (
         f"{step.users:3d} users: {step.requests_per_s:6.1f} requests/s, {step.logins_per_s:5.2f} logins/s, median"
@@ -114,79 +117,38 @@ def told(step: Step) -> str:
 
 def concluded(file: Path) -> str:
     """Return the result of a measurement in two lines."""
-    said = json.loads(file.read_text(encoding="utf-8"))
-    at = said["knee"]
+    result = json.loads(file.read_text(encoding="utf-8"))
+    at_knee = result["knee"]
     knee_line = (
-        f"knee: {at['users']} users, {at['requests_per_s']:.0f} requests/s; {at['why']}"
-        if at
-        else f"no knee up to {said['steps'][-1]['users']} users"
+        f"knee: {at_knee['users']} users, {at_knee['requests_per_s']:.0f} requests/s; {at_knee['why']}"
+        if at_knee
+        else f"no knee up to {result['steps'][-1]['users']} users"
     )
-    drives = said["generator"]["requests_per_core"]
-    return f"{knee_line}\none core of load generator drives {drives:.0f} requests/s of this mix"
+    per_core = result["generator"]["requests_per_core"]
+    return f"{knee_line}\none core of load generator drives {per_core:.0f} requests/s of this mix"
 
 
 def _step(target: Target, folder: Path, plan: Plan, users: int) -> Step:
-    logins = folder / f"users-{users:03d}.jsonl"
-    logins.unlink(missing_ok=True)
-    options = ["--headless", "--only-summary", "--loglevel", "WARNING", "--shape", "steady", "--mix", plan.mix]
-    options += ["--users", str(users), "--spawn-rate", str(users), "--think-s", "0", "--logins", str(logins)]
-    options += ["--run-time", str(round(START_WITHIN_S + WARM_UP_S + plan.seconds))]
-    with (folder / f"users-{users:03d}.log").open("wb") as log:
-        process = psutil.Popen(
-            alone(target, *options),
-            env=clean(**environment(target)),
-            stdout=log,
-            stderr=subprocess.STDOUT,
-        )
+    """Run Locust with this many users, and return the step's figures."""
+    requests, log = folder / f"users-{users:03d}.jsonl", folder / f"users-{users:03d}.log"
+    for earlier in (requests, log):
+        earlier.unlink(missing_ok=True)
+    arguments, variables = headless(target, requests, users, think_s=0)
+    with ChildProcess("locust", [*arguments, "--mix", plan.mix], log, variables) as locust:
+        load_step.wait_for_first_request(locust, requests, START_WITHIN_S, f"Locust's first request with {users} users")
         try:
-            until(lambda: _begun(process, logins), START_WITHIN_S, f"Locust's first request with {users} users")
-            _work(process, WARM_UP_S)
-            begin, own, all_cores = time.monotonic_ns(), process.cpu_times(), _busy()
-            _work(process, plan.seconds)
-            end, own_after, all_after = time.monotonic_ns(), process.cpu_times(), _busy()
-        except psutil.NoSuchProcess:
-            raise PlatformError(f"Locust ended early; see {log.name}") from None
-        finally:
-            _end(process)
-    seconds = (end - begin) / 1e9
-    generator = (own_after.user + own_after.system - own.user - own.system) / seconds
+            measured = load_step.measure(locust, requests, WARM_UP_S, plan.seconds)
+        except PlatformError:
+            raise PlatformError(f"Locust ended early; see {log}") from None
     try:
-        return summarised(users, read(logins), Window(begin, end), generator, (all_after - all_cores) / seconds)
+        return summarised(users, measured)
     except ValueError as error:
-        raise PlatformError(f"{error}; see {log.name}") from None
+        raise PlatformError(f"{error}; see {log}") from None
 
 
-def _begun(process: psutil.Popen, logins: Path) -> bool:
-    if process.poll() is not None:
-        raise PlatformError("Locust ended before its first request")
-    return logins.exists() and logins.stat().st_size > 0
-
-
-def _work(process: psutil.Popen, seconds: float) -> None:
-    """Let Locust run for this time; NoSuchProcess if it ends earlier."""
-    with contextlib.suppress(psutil.TimeoutExpired):
-        process.wait(seconds)
-        raise psutil.NoSuchProcess(process.pid)
-
-
-def _end(process: psutil.Popen) -> None:
-    """Stop Locust gracefully, so that its users remove their machine users; kill it after 15 s."""
-    process.terminate()
-    try:
-        process.wait(15)
-    except psutil.TimeoutExpired:
-        process.kill()
-        process.wait(5)
-
-
-def _busy() -> float:
-    """Return the machine's busy CPU seconds since boot, on all cores."""
-    times = psutil.cpu_times()
-    return float(sum(times) - times.idle - getattr(times, "iowait", 0.0) - getattr(times, "guest", 0.0))
-
-
-def _described(target: Target, plan: Plan, steps: list[Step], found: Knee | None) -> dict[str, Any]:
-    at_knee = next((step for step in steps if found and step.users == found.users), steps[-1])
+def _described(target: Target, plan: Plan, steps: list[Step], reached: Knee | None) -> dict[str, Any]:
+    """Return the content of `knee.json`."""
+    at_knee = next((step for step in steps if reached and step.users == reached.users), steps[-1])
     version = "unknown"
     with contextlib.suppress(Exception):
         version = components.of(target, "identity").version()
@@ -200,7 +162,7 @@ def _described(target: Target, plan: Plan, steps: list[Step], found: Knee | None
         "seconds_of_a_step": plan.seconds,
         "think_s": 0,
         "steps": [asdict(step) for step in steps],
-        "knee": asdict(found) if found else None,
+        "knee": asdict(reached) if reached else None,
         "generator": {
             "requests_per_core": round(at_knee.requests_per_generator_core, 1),
             "how": "requests a second at the knee divided by the cores the Locust process used meanwhile",

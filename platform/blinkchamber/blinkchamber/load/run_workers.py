@@ -1,6 +1,7 @@
-"""Locust's worker pods for a run under load, whose own pod has one core and may not create others.
+"""Starts and runs Locust's worker pods for a chaos run in a cluster that needs more load than one process can send.
 
-They share the run's node and volume, so they use its clock and write into its folder.
+The run's own pod has one core and may not create pods. So the user's machine starts the workers (`beside`), and each
+of them calls `serve`. They share the run's node and volume, so they use its clock and write into its folder.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ from chaosblink.system.interrupts import undisturbed
 from chaosblink.waiting import until
 
 LOOK_EVERY_S = 0.25
-"""Less than a master takes to start, so that a worker notices the end of each."""
+"""Seconds between two checks of the master. That is less than a master takes to start, so no end is missed."""
 
 
 def needed(command: list[str], values: Mapping[str, Any]) -> int:
     """Return the number of pods for a command; 0 if its own pod generates the load.
 
-    A share of the capacity is not known before the run, so it gets pods only with `rates.workers`.
+    If `--load` is a percentage, the rate is not known before the run, so only `rates.workers` gives it pods.
     """
     count = int((values.get(rates.RATES) or {}).get("workers", 0))
     if "--load" in command:
@@ -71,12 +72,12 @@ def serve(api: Api, target: Target, run: str) -> None:
 def _next_master(api: Api, run: str) -> str:
     """Wait until the Job has a master and return its address; empty if the Job has ended."""
 
-    def found() -> list[str]:
+    def masters() -> list[str]:
         pods = [each["status"] for each in api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={run}")]
         alive = [each.get("podIP") for each in pods if each["phase"] in ("Pending", "Running")]
         return [each for each in alive if each and _listens(each)] if alive else [""]
 
-    return until(found, math.inf, "the run has a master", every=1.0)[0]
+    return until(masters, math.inf, "the run has a master", every=1.0)[0]
 
 
 def _listens(address: str) -> bool:

@@ -1,32 +1,25 @@
-"""Computes the figures of load steps from the requests in Locust's log, and finds where throughput stops growing."""
+"""Computes the figures of each load step, and finds the knee: the number of users at which throughput stops growing.
+
+A step runs a fixed number of Locust users. A request is a line of Locust's log, whose key `step` is the request's name.
+"""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from statistics import quantiles
 from typing import Any
 
-from chaosblink.history import read_requests
+from chaosblink.runs.load_step import Measurement
 
+KNEE_FILE = "knee.json"
+FEWEST_REQUESTS = 20
+"""A step needs this many successful requests for its 95th percentile."""
 SETUP = "machine-setup"
 """Requests that only prepare a user and do not belong to the mix."""
 LOGIN = "token"
 """The last request of a login; if it succeeds, the login succeeded."""
-
-
-@dataclass(frozen=True, slots=True)
-class Window:
-    """The measured part of a step, without start and end of the load, in nanoseconds of `time.monotonic_ns()`."""
-
-    begin: int
-    end: int
-
-    @property
-    def seconds(self) -> float:
-        """Its length in seconds."""
-        return (self.end - self.begin) / 1e9
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,40 +53,34 @@ class Step:
         return self.requests_per_s / self.generator_cores if self.generator_cores else 0.0
 
 
-read = read_requests
-
-
-def summarised(
-    users: int, lines: Iterable[dict[str, Any]], window: Window, generator_cores: float, machine_cores: float
-) -> Step:
-    """Return a step's figures from the requests that ended in the window; ValueError if there are too few."""
-    kinds: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    for line in lines:
-        if window.begin <= line["end"] < window.end and line["step"] != SETUP:
-            kinds[line["step"]].append(line)
-    every = [line for kind in kinds.values() for line in kind]
-    done = [line for line in every if line["ok"]]
-    if len(done) < 20:
-        raise ValueError(f"only {len(done)} requests succeeded with {users} users, too few for a result")
-    median, p95 = _percentiles(done)
+def summarised(users: int, measured: Measurement) -> Step:
+    """Return a step's figures; ValueError if too few requests succeeded."""
+    requests = [each for each in measured.requests if each["step"] != SETUP]
+    succeeded = [each for each in requests if each["ok"]]
+    if len(succeeded) < FEWEST_REQUESTS:
+        raise ValueError(f"only {len(succeeded)} requests succeeded with {users} users, too few for a result")
+    by_name: dict[str, list[dict[str, Any]]] = defaultdict(list)
+    for request in requests:
+        by_name[request["step"]].append(request)
+    median, p95 = _percentiles(succeeded)
     return Step(
-        users,
-        round(window.seconds, 2),
-        round(len(done) / window.seconds, 2),
-        round(sum(line["ok"] for line in kinds[LOGIN]) / window.seconds, 2),
-        median,
-        p95,
-        len(every) - len(done),
-        round(generator_cores, 3),
-        round(machine_cores, 3),
-        {name: _operation(kind, window) for name, kind in sorted(kinds.items()) if kind},
+        users=users,
+        seconds=round(measured.seconds, 2),
+        requests_per_s=round(len(succeeded) / measured.seconds, 2),
+        logins_per_s=round(sum(each["step"] == LOGIN for each in succeeded) / measured.seconds, 2),
+        median_ms=median,
+        p95_ms=p95,
+        failed=len(requests) - len(succeeded),
+        generator_cores=round(measured.generator_cores, 3),
+        machine_cores=round(measured.machine_cores, 3),
+        operations={name: _operation(alike, measured.seconds) for name, alike in sorted(by_name.items())},
     )
 
 
-def _operation(lines: list[dict[str, Any]], window: Window) -> Operation:
-    done = [line for line in lines if line["ok"]]
-    median, p95 = _percentiles(done) if done else (0.0, 0.0)
-    return Operation(round(len(done) / window.seconds, 2), median, p95, len(lines) - len(done))
+def _operation(requests: list[dict[str, Any]], seconds: float) -> Operation:
+    succeeded = [each for each in requests if each["ok"]]
+    median, p95 = _percentiles(succeeded) if succeeded else (0.0, 0.0)
+    return Operation(round(len(succeeded) / seconds, 2), median, p95, len(requests) - len(succeeded))
 
 
 def _percentiles(lines: list[dict[str, Any]]) -> tuple[float, float]:

@@ -1,4 +1,7 @@
-"""Load beyond one process: runs Locust's master and workers as pods in the cluster, and measures their throughput."""
+"""`chaosblink load` in a cluster: runs Locust's master and workers as pods, and measures their throughput.
+
+Repeating the same load with more workers shows whether the load generator or the platform is the limit.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class Load:
 
 
 @dataclass(frozen=True, slots=True)
-class Driven:
+class Throughput:
     """The throughput of a number of workers: successful logins and requests per second, and failed requests."""
 
     workers: int
@@ -62,26 +65,26 @@ def drive(api: Api, command_options: str, counts: Iterable[int], load: Load, fol
     PlatformError if a load has no usable result; the remaining ones are not started.
     """
     folder.mkdir(parents=True, exist_ok=True)
-    found: list[Driven] = []
+    results: list[Throughput] = []
     for workers in counts:
-        found.append(_driven(workers, _statistics(_said(api, command_options, workers, load))))
-        say(str(found[-1]))
+        results.append(_throughput(workers, _statistics(_master_output(api, command_options, workers, load))))
+        say(str(results[-1]))
     file = folder / "workers.json"
-    file.write_text(json.dumps({"load": asdict(load), "driven": [asdict(each) for each in found]}, indent=1) + "\n")
+    file.write_text(json.dumps({"load": asdict(load), "driven": [asdict(each) for each in results]}, indent=1) + "\n")
     return file
 
 
-def _said(api: Api, command_options: str, workers: int, load: Load) -> list[str]:
+def _master_output(api: Api, command_options: str, workers: int, load: Load) -> list[str]:
     """Run the load and return the master's whole output."""
     wait = ["--master", "--expect-workers", str(workers), "--expect-workers-max-wait", str(CONNECT_WITHIN_S)]
-    said: list[str] = []
+    output: list[str] = []
     with ExitStack() as pods:
         master = pods.enter_context(_pod(api, command_options, [*load.options(), *wait]))
         address = master.address()
         for _ in range(workers):
             pods.enter_context(_pod(api, command_options, ["--mix", load.mix, "--worker", "--master-host", address]))
-        master.run(said.append)
-    return said
+        master.run(output.append)
+    return output
 
 
 @contextmanager
@@ -94,23 +97,23 @@ def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
             job.remove()
 
 
-def _statistics(said: list[str]) -> list[dict[str, Any]]:
+def _statistics(output: list[str]) -> list[dict[str, Any]]:
     """Return the final statistics from the master's output, one entry per kind of request."""
     try:
-        begin = said.index("[")
-        entries: list[dict[str, Any]] = json.loads("\n".join(said[begin : said.index("]", begin) + 1]))
+        begin = output.index("[")
+        entries: list[dict[str, Any]] = json.loads("\n".join(output[begin : output.index("]", begin) + 1]))
     except ValueError:
-        raise PlatformError(f"Locust's master printed no statistics; its last lines: {' '.join(said[-5:])}") from None
+        raise PlatformError(f"Locust's master printed no statistics; its last lines: {' '.join(output[-5:])}") from None
     return entries
 
 
-def _driven(workers: int, entries: list[dict[str, Any]]) -> Driven:
+def _throughput(workers: int, entries: list[dict[str, Any]]) -> Throughput:
     counted = [each for each in entries if each["name"] != SETUP]
     succeeded = {each["name"]: each["num_requests"] - each["num_failures"] for each in counted}
     if not succeeded.get(LOGIN):
         raise PlatformError(f"{workers} workers: no login succeeded, so there is no result")
     seconds = max(each["last_request_timestamp"] for each in counted) - min(each["start_time"] for each in counted)
-    return Driven(
+    return Throughput(
         workers,
         round(succeeded[LOGIN] / seconds, 1),
         round(sum(succeeded.values()) / seconds, 1),

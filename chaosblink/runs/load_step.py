@@ -1,0 +1,58 @@
+"""Runs one step of a search for a platform's capacity: Locust users who send requests without a pause.
+
+`run --load` and `run --find-load` use it through `capacity`, and so does a plug-in's own search.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import psutil
+
+from chaosblink.history import read_requests
+from chaosblink.system.child_process import ChildProcess
+from chaosblink.waiting import until
+
+
+@dataclass(frozen=True, slots=True)
+class Measurement:
+    """The requests that ended within the measured `seconds`, and the cores that Locust and the whole machine used."""
+
+    requests: list[dict[str, Any]]
+    seconds: float
+    generator_cores: float
+    machine_cores: float
+
+
+def wait_for_first_request(locust: ChildProcess, request_log: Path, within: float, what: str) -> None:
+    """Wait until Locust has logged a request or has ended; Timeout, which names `what`, after `within` seconds."""
+    until(lambda: locust.ended or (request_log.exists() and request_log.stat().st_size), within, what)
+
+
+def measure(locust: ChildProcess, request_log: Path, warm_up_s: float, seconds: float) -> Measurement:
+    """Let Locust warm up, measure it for `seconds`, and stop it; PlatformError if it ends earlier."""
+    _keep_running(locust, warm_up_s)
+    begin, generator_before, machine_before = time.monotonic_ns(), locust.cpu_s(), _busy_cpu_s()
+    _keep_running(locust, seconds)
+    end, generator_s, machine_s = time.monotonic_ns(), locust.cpu_s() - generator_before, _busy_cpu_s() - machine_before
+    locust.stop()
+    requests = [each for each in read_requests(request_log) if begin <= each["end"] < end]
+    took_s = (end - begin) / 1e9
+    return Measurement(requests, took_s, generator_s / took_s, machine_s / took_s)
+
+
+def _keep_running(locust: ChildProcess, seconds: float) -> None:
+    with suppress(subprocess.TimeoutExpired):
+        locust.wait(seconds)
+    locust.check()
+
+
+def _busy_cpu_s() -> float:
+    """Return the machine's busy CPU seconds since boot, on all cores."""
+    times = psutil.cpu_times()
+    return float(sum(times) - times.idle - getattr(times, "iowait", 0.0) - getattr(times, "guest", 0.0))
