@@ -1,4 +1,4 @@
-"""Controls which of the caller's variables reach a process.
+"""Controls which of the caller's variables reach a process. The caller is the shell that started `chaosblink`.
 
 | for | function | sees of the caller's |
 |---|---|---|
@@ -77,12 +77,12 @@ def for_tools(**extra: str) -> dict[str, str]:
 
 
 def of_caller() -> dict[str, str]:
-    """Return the environment for a command of the user, also within an experiment, which has parts under a prefix."""
+    """Return the environment for a command of the user. Within an experiment, restore the variables with a prefix."""
     own = {**os.environ, **CALLERS}
-    found = {name: value for name, value in own.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))}
+    variables = {name: value for name, value in own.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))}
     for prefix in (CARRIED, SECRETS):
-        found |= {name.removeprefix(prefix): value for name, value in own.items() if name.startswith(prefix)}
-    return found
+        variables |= {name.removeprefix(prefix): value for name, value in own.items() if name.startswith(prefix)}
+    return variables
 
 
 def isolate() -> None:

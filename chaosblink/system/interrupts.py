@@ -27,14 +27,14 @@ def postponed() -> Iterator[list[int]]:
 
     An interrupt inside `Popen` would lose the new program's pid.
     """
-    came: list[int] = []
+    received: list[int] = []
     is_main = threading.current_thread() is threading.main_thread()  # no other thread is interrupted
     handled = [number for number in _ENDING if is_main and callable(signal.getsignal(number))]
-    before = {number: signal.signal(number, lambda caught, _: came.append(caught)) for number in handled}
+    before = {number: signal.signal(number, lambda caught, _: received.append(caught)) for number in handled}
     try:
-        yield came
+        yield received
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-        for caught in came:
+        for caught in received:
             signal.raise_signal(caught)

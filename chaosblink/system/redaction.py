@@ -22,6 +22,7 @@ from typing import Any
 from chaosblink.system.environment import CALLERS
 
 NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
+"""Matches anywhere in the name of a variable that may hold a secret."""
 _NAME = (
     r"(pass(word|wd|phrase)|secret([_-]?id)?|token|credentials?|session[_-]?id|requirepass|masterauth"
     r"|(api|access|account|private|secret|master|signing|encryption)[_-]?key(_base)?"
@@ -33,6 +34,7 @@ _QUOTED = r"""\\"[^\n]*?(?<!\\)\\"|"(\\.|[^"\\\n])*"|b?'(\\.|''|[^'\\\n])*'|\\?[
 """A text in quotes, which are escaped if the log is JSON. Without its closing quote, it ends with the line."""
 _VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
 _IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*+"""
+"""What stands between a name and its value, in a shell, JSON, YAML or Ruby."""
 PATTERNS = (
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
     re.compile(r"(?<=://)([^/\s]+|[^/\s:@\[]*:(?!\d+[/?#])[^\s\"'@]{1,200})(?=@)"),
@@ -57,11 +59,13 @@ _USUAL_WORD = re.compile(
 """Passwords that logs also have as ordinary words. Gaps there would give them away, so only `PATTERNS` remove them."""
 _ORDINARY_WORD = re.compile(r"[A-Za-z]?[a-z]{,15}|[A-Z]{,15}|[a-z]{,3}\d{1,2}|\+?\d+[A-Za-z%]{,3}")
 _SOURCE = re.compile(r"(env|file|container|secret):\S+\Z")
+"""A platform file's reference to a secret, which is not secret itself."""
 _REFERENCE = re.compile(r"(\w+[ =])?((env|file|container|secret):|\$[{(A-Z]|\{[\w.-]+\}\Z)|/[a-z]*(/|\Z)|-|\[left out")
 """A value that only says where a secret is: a source, a variable, a placeholder or a path. Or it is the next option."""
 _INNER = re.compile(r"(?:^\w+ |^[^:/]*:|=)([^\s;&]+)")
 """The secret within `Bearer X`, `user:X` and `session=X`."""
 _NAMES_A_SECRET = re.compile(r"(?i)((pull|existing)[_-]?secret|--no-password)\W+\Z")
+"""Text that is followed by the name of a Kubernetes Secret, or by no value at all."""
 _SECRET_KEY = re.compile(rf"(?i)\.\w*{_NAME}\Z")
 _NAMING_KEY = re.compile(r"\.(keys|account|processes|machines|containers)\.|(\.s|[a-z]S)ecret\Z")
 """Settings whose value is the name of a Secret, of its key or of a server."""
@@ -76,9 +80,11 @@ SHORTEST_WRITING = 16
 """Minimum length in bytes; shorter secrets would match by chance."""
 
 _known: set[str] = set()
-_gaps: dict[str, str] = {}
+"""Every registered secret. A weak one (`_is_weak`) is removed only from text that we did not write."""
+_replacements: dict[str, str] = {}
 """Each text that gives a secret away, with its replacement."""
-_names: set[str] = set()
+_protected_names: set[str] = set()
+"""The names of a run's own folders and servers; see `keep_names`."""
 
 
 def ways_to_write(secret: bytes) -> set[bytes]:
@@ -102,21 +108,21 @@ def remember(secret: str) -> None:
     if (secret := secret.strip()) and secret not in _known:
         _known.add(secret)
         if not _is_weak(secret):
-            _gaps.update(dict.fromkeys(_forms(secret), LEFT_OUT))
+            _replacements.update(dict.fromkeys(_forms(secret), LEFT_OUT))
 
 
 def learn(text: str) -> None:
     """Remember the secrets that a text of the user shows by their form. A weak one is removed only in that form."""
-    for found in (found for pattern in PATTERNS for found in pattern.finditer(text)):
-        name = found.groupdict().get("name", "")
-        value = _unquoted(written := found[0].removeprefix(name))
-        if not value or _REFERENCE.match(value) or _NAMES_A_SECRET.search(text, 0, found.start() + len(name)):
+    for match in (match for pattern in PATTERNS for match in pattern.finditer(text)):
+        name = match.groupdict().get("name", "")
+        value = _unquoted(written := match[0].removeprefix(name))
+        if not value or _REFERENCE.match(value) or _NAMES_A_SECRET.search(text, 0, match.start() + len(name)):
             continue
-        if text.endswith("://", 0, found.start()):
-            _gaps[f"://{value}@"] = f"://{LEFT_OUT}@"
+        if text.endswith("://", 0, match.start()):
+            _replacements[f"://{value}@"] = f"://{LEFT_OUT}@"
             value = value.partition(":")[2]  # a user's name is no secret elsewhere
         elif name:
-            _gaps[found[0]] = name + written.replace(value, LEFT_OUT)
+            _replacements[match[0]] = name + written.replace(value, LEFT_OUT)
         for part in {value, *_INNER.findall(value), re.split("[&;]", value)[0]}:
             if not _is_weak(part.rpartition(" ")[2]):
                 remember(part)
@@ -146,14 +152,14 @@ def learn_from_caller(arguments: Iterable[str]) -> None:
 
 def keep_names(names: Iterable[str]) -> None:
     """Never cut a secret out of these names. The gap would give it away, and the records would no longer fit."""
-    _names.update(names)
+    _protected_names.update(names)
 
 
 def without_known(text: str) -> str:
     """Remove the registered secrets from our own text, which may be JSON, HTML or XML and stays valid."""
-    for form in sorted((each for each in list(_gaps) if each in text), key=len, reverse=True):
-        if not any(form in name for name in list(_names)):
-            text = text.replace(form, _gaps[form])
+    for form in sorted((each for each in list(_replacements) if each in text), key=len, reverse=True):
+        if not any(form in name for name in list(_protected_names)):
+            text = text.replace(form, _replacements[form])
     return text
 
 
@@ -166,7 +172,7 @@ def redacted(text: str, known: Iterable[str] = ()) -> str:
     for form in sorted({form for each in secrets if each.strip() for form in _forms(each)}, key=len, reverse=True):
         if form in text and not _USUAL_WORD.fullmatch(form):
             text = re.sub(_pattern_of(form), LEFT_OUT, text)
-    return _without_forms(text)
+    return _without_patterns(text)
 
 
 def redacted_values(values: Any, key: str = "") -> Any:
@@ -179,7 +185,7 @@ def redacted_values(values: Any, key: str = "") -> Any:
         return values
     if _is_secret_key(key, values):
         return LEFT_OUT
-    return redacted(values) if key.rpartition(".")[2] in COMMANDS else _without_forms(without_known(values))
+    return redacted(values) if key.rpartition(".")[2] in COMMANDS else _without_patterns(without_known(values))
 
 
 def may_be_same(one: str, other: str) -> bool:
@@ -191,7 +197,7 @@ def may_be_same(one: str, other: str) -> bool:
 def is_ordinary(text: str) -> bool:
     """Return whether a text has only plain words, numbers and short names, and nothing in the form of a secret."""
     words = re.split(r"""[\s\[\]{}"',.:/_=-]+""", text)
-    return all(_ORDINARY_WORD.fullmatch(word) for word in words) and _without_forms(text) == text
+    return all(_ORDINARY_WORD.fullmatch(word) for word in words) and _without_patterns(text) == text
 
 
 def without_unusual(message: str, content: Any) -> str:
@@ -223,6 +229,7 @@ def _is_weak(secret: str) -> bool:
 
 
 def _is_secret_key(key: str, value: str) -> bool:
+    """Return whether a setting's dotted key says that its value is a secret, rather than the name or place of one."""
     return bool(value and _SECRET_KEY.search(key) and not _NAMING_KEY.search(key) and not _REFERENCE.match(value))
 
 
@@ -234,7 +241,7 @@ def _unquoted(value: str) -> str:
     return value.strip("\\\"' ")
 
 
-def _without_forms(text: str) -> str:
+def _without_patterns(text: str) -> str:
     for pattern in PATTERNS:
         text = pattern.sub(lambda found: found.groupdict().get("name", "") + LEFT_OUT, text)
     return text

@@ -1,4 +1,7 @@
-"""Read switches, numbers and durations as people write them, and keep the text of a value whose type is open."""
+"""Read switches, numbers and durations as people write them, in options and in files.
+
+A ValueError says what is expected, so that the caller can complete the sentence "NAME takes ...".
+"""
 
 from __future__ import annotations
 
@@ -23,6 +26,7 @@ UNITS = {
     **dict.fromkeys(("d", "day", "days"), "d"),
 }
 PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]+)?|\.[0-9]+)\s*([a-z]+)\s*")
+"""One amount and its unit within a duration, such as `30s` in `1m30s`."""
 
 
 class Written(str):

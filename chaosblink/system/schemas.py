@@ -1,4 +1,4 @@
-"""Check content against a JSON schema, and suggest the name that was meant."""
+"""Checks a user's file against a JSON schema, words each problem in one line, and suggests the key that was meant."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
             if not partial:
                 yield f"{place}: {error.message}" if place else error.message
         elif place:
-            right = error.schema.get("description")
-            yield f"{place}={written}: {f'it takes {right}' if right else message}"
+            expected = error.schema.get("description")
+            yield f"{place}={written}: {f'it takes {expected}' if expected else message}"
         else:
             yield message
 
@@ -47,7 +47,7 @@ def _validator() -> Any:
 
     # as in draft 4, 8.0 is not an integer, because a user who writes 8.000 means 8000
     return validators.extend(
-        Draft7Validator, {"additionalProperties": _others}, type_checker=Draft4Validator.TYPE_CHECKER
+        Draft7Validator, {"additionalProperties": _check_other_keys}, type_checker=Draft4Validator.TYPE_CHECKER
     )
 
 
@@ -61,28 +61,31 @@ def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
 def below(node: Schema, key: str | None, schema: Schema) -> Schema:
     """Return the part of a schema for a key of a mapping, or with None for an item of a list; empty if it has none."""
     if key is None:
-        found = node.get("items")
+        inner_schema = node.get("items")
     else:
         patterns = (inner for pattern, inner in node.get("patternProperties", {}).items() if re.search(pattern, key))
-        found = node.get("properties", {}).get(key) or next(patterns, node.get("additionalProperties"))
-    return _resolved(found, schema) if isinstance(found, dict) else {}
+        inner_schema = node.get("properties", {}).get(key) or next(patterns, node.get("additionalProperties"))
+    return _resolved(inner_schema, schema) if isinstance(inner_schema, dict) else {}
 
 
 def did_you_mean(key: str, known: Collection[str]) -> str:
-    """Return `, did you mean ...?` where a known key is like this one, beside it or with the same end; else nothing."""
+    """Return `, did you mean ...?` for a dotted key, or nothing.
+
+    It suggests a similar name with the same parent, or else the same name under another parent.
+    """
     parent, _, name = key.rpartition(".")
-    beside = {each.rpartition(".")[2].lower(): each for each in known if each.rpartition(".")[0] == parent}
-    near = [beside[each] for each in get_close_matches(name.lower(), beside, 1, NEAR)]
+    siblings = {each.rpartition(".")[2].lower(): each for each in known if each.rpartition(".")[0] == parent}
+    near = [siblings[each] for each in get_close_matches(name.lower(), siblings, 1, NEAR)]
     alike = [each for each in known if each.lower().endswith(f".{name.lower()}")]
-    found = near or get_close_matches(key, alike, 1, 0)
-    return f", did you mean {found[0]}?" if found else ""
+    suggestions = near or get_close_matches(key, alike, 1, 0)
+    return f", did you mean {suggestions[0]}?" if suggestions else ""
 
 
 def _resolved(node: Schema, schema: Schema) -> Schema:
     return dict(schema["definitions"][node["$ref"].rpartition("/")[2]]) if "$ref" in node else node
 
 
-def _others(validator: Any, allowed: Any, content: Any, node: Schema) -> Iterator[Any]:
+def _check_other_keys(validator: Any, allowed: Any, content: Any, node: Schema) -> Iterator[Any]:
     """Refuse names that the schema does not know; where it allows other names, refuse only misspelt ones."""
     from jsonschema import ValidationError
 

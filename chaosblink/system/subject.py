@@ -1,4 +1,4 @@
-"""Names what a run tests, its subject: the version that the user states, or else the commit of their repository."""
+"""Names the version under test, a run's subject: what `--subject` states, or else the user's current commit."""
 
 from __future__ import annotations
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import errno
 import json
@@ -16,13 +15,6 @@ from chaosblink.system.redaction import without_known
 
 FORMAT = 1
 """The format version of stored JSON: run.json (for the run's whole folder), knee.json, platform.json, the journal."""
-MARKS = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # begins with UTF-16's mark
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
 
 
 class FileError(PlatformError, ValueError):
@@ -36,7 +28,7 @@ def read_text(path: Path) -> str:
     except OSError as error:
         raise FileError(f"{path} cannot be read: {error.strerror}") from None
     try:
-        text = _decoded(content)
+        text = content.decode(json.detect_encoding(content))  # UTF-8, -16 or -32, with or without a BOM
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
         byte = f"byte 0x{error.object[error.start]:02x} is not {error.encoding.upper()}"
@@ -48,7 +40,7 @@ def read_json(path: Path) -> Any:
     """Return what a JSON file holds; FileError for one that is broken or has a key twice."""
     text = read_text(path)
     try:
-        return json.loads(text, object_pairs_hook=_pairs)
+        return json.loads(text, object_pairs_hook=_without_duplicate_keys)
     except json.JSONDecodeError as error:
         raise FileError(f"{path}, line {error.lineno}: {error.msg} (JSON)") from None
     except ValueError as error:
@@ -56,6 +48,7 @@ def read_json(path: Path) -> Any:
 
 
 FULL = (errno.ENOSPC, errno.EDQUOT)
+"""The error numbers of a full disk."""
 REMEDIES = {
     **dict.fromkeys(FULL, "make room there"),
     errno.EROFS: "choose another folder",
@@ -97,23 +90,16 @@ def check_names(*paths: Path | str) -> None:
 
 def check_format(stored: Any, path: Path) -> None:
     """Raise FileError when a file that chaosblink stored has a newer format than this one reads; none means 1."""
-    found = stored.get("format", 1) if isinstance(stored, dict) else 1
-    if not isinstance(found, int) or found > FORMAT:
-        raise FileError(f"{path} has format {found}, and this chaosblink reads up to {FORMAT}: use a newer one for it")
+    version = stored.get("format", 1) if isinstance(stored, dict) else 1
+    if not isinstance(version, int) or version > FORMAT:
+        raise FileError(
+            f"{path} has format {version}, and this chaosblink reads up to {FORMAT}: use a newer one for it"
+        )
 
 
-def _decoded(content: bytes) -> str:
-    for mark, encoding in MARKS:
-        if content.startswith(mark):
-            return content[len(mark) :].decode(encoding)
-    if len(content) > 1 and not all(content[:2]):  # only two-byte encodings start text with a zero byte
-        return content.decode("utf-16-be" if content[0] == 0 else "utf-16-le")
-    return content.decode()
-
-
-def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) < len(pairs):
+def _without_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    mapping = dict(pairs)
+    if len(mapping) < len(pairs):
         keys = [key for key, _ in pairs]
         raise ValueError(f"the key {next(key for key in keys if keys.count(key) > 1)} occurs twice")
-    return found
+    return mapping

@@ -33,12 +33,12 @@ def commit() -> str:
 
 def digest_of_files(names: list[str]) -> str:
     """Return a short digest of the names and contents of files in the checkout."""
-    found = hashlib.sha256()
+    digest = hashlib.sha256()
     for name in sorted(names):
-        found.update(os.fsencode(name) + b"\0")
+        digest.update(os.fsencode(name) + b"\0")
         with contextlib.suppress(OSError):  # it was removed
-            found.update(hashlib.sha256((_ROOT / name).read_bytes()).digest())
-    return found.hexdigest()[:6]
+            digest.update(hashlib.sha256((_ROOT / name).read_bytes()).digest())
+    return digest.hexdigest()[:6]
 
 
 def ask_git(*arguments: str) -> str:

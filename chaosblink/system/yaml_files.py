@@ -1,4 +1,8 @@
-"""Read YAML as people save it. Errors are one line, with the file and the line."""
+"""Reads YAML safely, and reports a mistake in one line, with the file and the line.
+
+Every loader limits nesting and the expansion of aliases. `read_yaml` is for the user's own files and rejects duplicate
+keys. `kubernetes_documents` is for charts and manifests, and is as lenient as Helm.
+"""
 
 from __future__ import annotations
 
@@ -81,9 +85,9 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
         return "it begins with a tab, and YAML wants spaces"
     if any(re.search(r"(^|[:-])\s*\u00a0", each) for each in lines):
         return "this line or one above has a no-break space (copied from a web page?); YAML needs a plain one"
-    if re.search("tag|alias|anchor", said := " ".join(filter(None, (error.context, error.problem)))):
-        return _SPECIAL if "'" in said else said  # it quotes the text, which may be a password
-    return said
+    if re.search("tag|alias|anchor", message := " ".join(filter(None, (error.context, error.problem)))):
+        return _SPECIAL if "'" in message else message  # it quotes the text, which may be a password
+    return message
 
 
 @dataclass
@@ -101,24 +105,24 @@ def _check_size(text: str | bytes) -> None:
     This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
     """
     anchors: dict[str | None, _Size] = {}
-    around, repeated = [_Size()], 0
+    open_nodes, repeated = [_Size()], 0
     for event in yaml.parse(text, Loader=_FASTEST):
         size = _Size(0)
         if isinstance(event, yaml.CollectionStartEvent):
             anchors[event.anchor] = _Size(levels=1, complete=False)
-            around.append(anchors[event.anchor])
+            open_nodes.append(anchors[event.anchor])
         elif isinstance(event, yaml.CollectionEndEvent):
-            size = around.pop()
+            size = open_nodes.pop()
             size.complete = True
         elif isinstance(event, yaml.ScalarEvent):
             size = anchors[event.anchor] = _Size(1 + len(event.value) // 100)
         elif isinstance(event, yaml.AliasEvent):
             size = anchors.get(event.anchor, size)  # the loader reports an unknown one
             repeated += size.values
-        if problem := _exceeded(size, len(around) - 1, repeated):
+        if problem := _exceeded(size, len(open_nodes) - 1, repeated):
             raise _TooLargeError(problem=problem, problem_mark=cast("yaml.Mark", event.start_mark))
-        around[-1].values += size.values
-        around[-1].levels = max(around[-1].levels, size.levels + 1)
+        open_nodes[-1].values += size.values
+        open_nodes[-1].levels = max(open_nodes[-1].levels, size.levels + 1)
 
 
 def _exceeded(size: _Size, depth: int, repeated: int) -> str:
@@ -167,10 +171,10 @@ class _AsWritten(_EachKeyOnce):
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         """Return a `Written` for a single value that is not text."""
-        found = super().construct_object(node, deep)
-        if isinstance(node, yaml.ScalarNode) and not isinstance(found, str):
-            return Written.of(node.value, found, node.start_mark.line + 1)
-        return found
+        value = super().construct_object(node, deep)
+        if isinstance(node, yaml.ScalarNode) and not isinstance(value, str):
+            return Written.of(node.value, value, node.start_mark.line + 1)
+        return value
 
 
 def _check_keys(node: yaml.Node, checked: set[int]) -> None:
@@ -199,16 +203,16 @@ for _tag in ("timestamp", "value", "binary"):
 
 def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
     """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
-    found, line = [], 1
+    documents, line = [], 1
     try:
         loader = _Lenient(text)
         while loader.check_node():
             line = (node := loader.get_node()).start_mark.line + 1
-            found.append((node, loader.construct_document(node)))
+            documents.append((node, loader.construct_document(node)))
     except (_TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
         line = error.problem_mark.line + 1 if error.problem_mark else line
         raise FileError(f"{name}, line {line}: {_cause(text, line, error)}") from None
     except (yaml.YAMLError, ValueError, KeyError) as error:
         line = mark.line + 1 if (mark := getattr(error, "problem_mark", None)) else line
         raise FileError(f"{name}, line {line}: an alias, a tag or a character is not valid; quote the text") from None
-    return found
+    return documents

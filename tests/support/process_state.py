@@ -11,5 +11,5 @@ def forget_entry_points() -> None:
 
 def forget_secrets() -> None:
     """Forget every registered secret, and every name that is protected from redaction."""
-    for registry in (redaction._known, redaction._gaps, redaction._names):
+    for registry in (redaction._known, redaction._replacements, redaction._protected_names):
         registry.clear()
