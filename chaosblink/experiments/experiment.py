@@ -1,4 +1,8 @@
-"""Finds and reads experiments: Chaos Toolkit files in `experiments/` or anywhere else."""
+"""Finds and reads experiments: Chaos Toolkit files in `experiments/` or anywhere else.
+
+An `Experiment` holds a file's content, and what a run must know about it beforehand, such as its faults and the
+component that they hit. In a file, a step's `provider` says which function or command the step runs.
+"""
 
 from __future__ import annotations
 
@@ -32,16 +36,18 @@ from chaosblink.system.schemas import did_you_mean
 from chaosblink.system.terminal import aligned
 
 DEFAULT = "default"
+"""The tag of the experiments that run if the user names none."""
 ROUNDS = 3
 NEEDS_CLUSTER = "needs a cluster"
 STORM = "chaosblink.runs.storm"
+"""The module of the step that injects a storm: waves of random faults."""
 STORM_IS_LOCAL = "a storm needs a local platform"
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
 """The steady state of an experiment that has none and does not use our control."""
-_OF_BLINKCHAMBER = re.compile(
+_BLINKCHAMBER_ACTIONS = re.compile(
     "clock_jump|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|replace_ca|scale|token_revoke|upgrade"
 )
-"""The actions that its plug-in adds. The manual lists them, so users of the engine alone try them too."""
+"""The actions that BlinkChamber's plug-in adds. The manual lists them, so users of the engine alone try them too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +64,7 @@ class Experiment:
     faults: frozenset[str] = frozenset()
     """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`, and `lag_then_kill` both."""
     set_number: int = 0
-    """The set that the first action hits, 0 if the plan chooses it."""
+    """The replica set (`@2` in a selector) that the first action hits; 0 if the plan chooses it."""
     seconds: int = 0
     """The usual duration of a round, 0 if its `extensions` do not say."""
     rounds: int = ROUNDS
@@ -172,14 +178,7 @@ def _completed(file: Path, content: dict[str, Any], description: Description | N
 def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
     tags = tuple(map(str, content.get("tags", ())))
-    providers = [step["provider"] for step in experiment_parts.steps(file, content) if step["type"] == "action"]
-    our_actions = [
-        each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"
-    ]
-    if not our_actions and not any(map(experiment_parts.may_inject, providers)):
-        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
-        alone = f"to run it without load and verdicts: `chaos run {file}`"
-        raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
+    our_actions = _our_actions(file, content)
     content = by_environment(content, file)
     victims, configuration = experiment_parts.victims(file, content, our_actions)
     content = experiment_parts.reworded(content, our_actions, configuration)
@@ -189,16 +188,13 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         for each in our_actions
         if each["func"] == "staged"
     ]
-    injected = {name for each in our_actions for name in each["func"].replace("_", "-").split("-then-")} - {"staged"}
-    injected |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
     extensions = kinds.extension(content)
-    also_used = tuple(map(str, extensions.get("also_used", ())))
-    if unknown := [path for path in also_used if path not in usable_paths()]:
-        raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
+    also_used = _also_used(file, extensions)
     if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
         raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
-    steps = [step["provider"] for step in experiment_parts.steps(file, content)]
-    storms = [each["arguments"]["seconds"] for each in steps if each.get("module") == STORM]
+    providers = [step["provider"] for step in experiment_parts.steps(file, content)]
+    storms = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
+    in_set = re.search(r"@(\d+)", victims[0]) if victims else None
     return Experiment(
         file.stem,
         file,
@@ -206,8 +202,8 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         title=str(content["title"]),
         tags=tags,
         component=component,
-        faults=frozenset(fault if fault in faults.names() else fault.partition("-")[0] for fault in injected),
-        set_number=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
+        faults=_injected_faults(our_actions, stagings),
+        set_number=int(in_set[1]) if in_set else 0,
         seconds=experiment_parts.setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
         rounds=experiment_parts.setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
         kind_cores=experiment_parts.setting(file, extensions, "kind_cores", scalars.whole, 0),
@@ -220,7 +216,34 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     )
 
 
+def _our_actions(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the providers of the steps that inject one of our faults; PlatformError if no step can inject any."""
+    providers = [step["provider"] for step in experiment_parts.steps(file, content) if step["type"] == "action"]
+    ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
+    if not ours and not any(map(experiment_parts.may_inject, providers)):
+        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
+        alone = f"to run it without load and verdicts: `chaos run {file}`"
+        raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
+    return ours
+
+
+def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[Staging]) -> frozenset[str]:
+    """Return the faults of these actions. An action that is no fault's name, like `pause_briefly`, begins with one."""
+    names = {name for each in our_actions for name in each["func"].replace("_", "-").split("-then-")} - {"staged"}
+    names |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
+    return frozenset(name if name in faults.names() else name.partition("-")[0] for name in names)
+
+
+def _also_used(file: Path, extensions: dict[str, Any]) -> tuple[str, ...]:
+    """Return the further client paths that an experiment asks for; PlatformError for an unknown one."""
+    paths = tuple(map(str, extensions.get("also_used", ())))
+    if unknown := [path for path in paths if path not in usable_paths()]:
+        raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
+    return paths
+
+
 def _component(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
+    """Return the component under fault: the first that a tag names, or else a victim."""
     words = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in words if name in components.KNOWN), "")
     if not component:
@@ -236,46 +259,49 @@ def known() -> dict[str, Path]:
 
 def every(complain: Callable[[str], None]) -> list[Experiment]:
     """Return every experiment in `experiments/`; `complain` gets a line about each broken one."""
-    found = [read(file) for file in known().values()]
-    for each in found:
+    experiments = [read(file) for file in known().values()]
+    for each in experiments:
         if each.broken:
             complain(each.broken)
-    return found
+    return experiments
 
 
 def find(
-    said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+    name_or_path: str,
+    variables: tuple[str, ...] = (),
+    var_files: tuple[str, ...] = (),
+    description: Description | None = None,
 ) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
-    files, path = known(), Path(said)
-    places = [files.get(said, path), ROOT / path, EXPERIMENTS / path]
+    files, path = known(), Path(name_or_path)
+    places = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS / path]
     file = next((place.absolute() for place in places if place.is_file()), None)
     if file is None:
         hint = did_you_mean(path.stem, files) or "; `chaosblink run --list` lists all"
-        if "://" in said:
+        if "://" in name_or_path:
             hint = ": download it and name the file"
-        raise PlatformError(f"no experiment {said!r}{hint}")
+        raise PlatformError(f"no experiment {name_or_path!r}{hint}")
     text_files.check_names(file.name)
-    found = read(file, variables, var_files, description)
-    if found.broken:
-        raise PlatformError(found.broken)
-    _check_actions(found)
+    experiment = read(file, variables, var_files, description)
+    if experiment.broken:
+        raise PlatformError(experiment.broken)
+    _check_actions(experiment)
     try:
-        ensure_experiment_is_valid(found.content)
+        ensure_experiment_is_valid(experiment.content)
     except Exception as error:  # from the toolkit, its modules or its store of secrets
         raise PlatformError(f"{file} cannot be run: {' '.join(str(error).split()) or type(error).__name__}") from None
-    return found
+    return experiment
 
 
-def _check_actions(found: Experiment) -> None:
+def _check_actions(experiment: Experiment) -> None:
     """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
-    for provider in (step["provider"] for step in experiment_parts.steps(found.file, found.content)):
+    for provider in (step["provider"] for step in experiment_parts.steps(experiment.file, experiment.content)):
         if provider.get("module") == actions.__name__ and not hasattr(actions, name := str(provider.get("func"))):
-            every = vars(actions)["__all__"]
-            hint = did_you_mean(name, every) or f"; there are {', '.join(every)}"
-            if _OF_BLINKCHAMBER.fullmatch(name):
-                hint = f", because it is for BlinkChamber only; use one of {', '.join(every)}"
-            raise PlatformError(f"{found.file} cannot be run: there is no action {name!r}{hint}")
+            installed = vars(actions)["__all__"]
+            hint = did_you_mean(name, installed) or f"; there are {', '.join(installed)}"
+            if _BLINKCHAMBER_ACTIONS.fullmatch(name):
+                hint = f", because it is for BlinkChamber only; use one of {', '.join(installed)}"
+            raise PlatformError(f"{experiment.file} cannot be run: there is no action {name!r}{hint}")
 
 
 def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
@@ -293,9 +319,9 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
             for each in every(complain)
             if (each.name in promised if each.broken else options.everything or DEFAULT in each.tags)
         ]
-    found = named(options, lambda said: find(said, options.variables, options.var_files))
-    check_used(options.variables, [each.file for each in found], complain, options.var_files)
-    return found
+    experiments = named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
+    check_used(options.variables, [each.file for each in experiments], complain, options.var_files)
+    return experiments
 
 
 def check_values(options: Options) -> None:
@@ -315,11 +341,11 @@ def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experim
     """Return each experiment that the options name, once."""
     if options.everything:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
-    found = {each.file: each for each in map(lookup, options.experiments)}
-    names = [each.name for each in found.values()]
+    by_file = {each.file: each for each in map(lookup, options.experiments)}
+    names = [each.name for each in by_file.values()]
     if twice := {name for name in names if names.count(name) > 1}:
         raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")
-    return list(found.values())
+    return list(by_file.values())
 
 
 def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
@@ -329,10 +355,10 @@ def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
     return replace(usual, content=content, storm_s=seconds, seconds=usual.seconds * seconds // usual.storm_s)
 
 
-def table(complain: Callable[[str], None], found: list[Experiment] | None = None) -> str:
+def table(complain: Callable[[str], None], experiments: list[Experiment] | None = None) -> str:
     """Return a table of these experiments, by default of all that are installed."""
     rows = [("experiment", "default", "a round", "tags", "title")]
-    for each in every(complain) if found is None else found:
+    for each in every(complain) if experiments is None else experiments:
         if not each.broken:
             tags = ", ".join(tag for tag in each.tags if tag != DEFAULT)
             rows.append((each.name, "yes" if DEFAULT in each.tags else "", f"{each.seconds} s", tags, each.title))

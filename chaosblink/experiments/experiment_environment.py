@@ -1,4 +1,11 @@
-"""Passes the caller's variables and secrets to an experiment in its environment, so that no run file holds them."""
+"""Moves an experiment's secrets and the caller's variables into the environment, so that no file of a run holds them.
+
+A round writes the experiment to its folder, and runs the Chaos Toolkit on it in a child process. Before that,
+`by_environment` replaces each secret with a reference to a variable that the child inherits.
+
+The caller is the user's shell. This process drops some of its variables, such as `PGHOST`, and `as_callers` gives them
+back to the experiment's own commands.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +19,7 @@ from typing import Any
 from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
-from chaosblink.experiments import variables
+from chaosblink.experiments import value_types, variables
 from chaosblink.system import scalars
 from chaosblink.system.environment import CALLERS, CARRIED, SECRETS, as_called
 from chaosblink.system.text_files import FileError
@@ -25,7 +32,7 @@ SECRET = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?ke
 """Names of arguments, headers and configuration whose values are secrets."""
 REFERENCE = re.compile(r"\$[{\w]")
 """Matches a reference that the toolkit replaces with a configuration value or a secret."""
-INSIDE = re.compile(
+EMBEDDED_SECRET = re.compile(
     r"""(://[^/\s:@]*:(?=[^/\s]*@) | \b(?:Bearer|Basic)[ ] | --(?:password|token)[ ]
     | (?:passw(?:or)?d|secret|token|api.?key)(?:=|:[ ]))
     ((?!Bearer[ ]|Basic[ ])[^\s'"&$@;\\]+)""",
@@ -39,22 +46,22 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
     """Return the experiment with the values of `--var-file` and `--var`, as `chaos run` takes them; later ones win."""
     configuration, secrets = dict(content.get("configuration", {})), dict(content.get("secrets", {}))
     for file in map(Path, files):
-        found = variables.of_file(file, configuration)
-        configuration |= found["configuration"]
-        for group, entries in found.get("secrets", {}).items():
+        given = variables.of_file(file, configuration)
+        configuration |= given["configuration"]
+        for group, entries in given.get("secrets", {}).items():
             before = secrets.get(group)
             mergeable = all(isinstance(each, dict) and "type" not in each for each in (before, entries))
             secrets[group] = {**secrets[group], **entries} if mergeable else entries
     for pair in pairs:
         name, equals, _ = pair.partition("=")
-        if equals and (SECRET.search(name) or INSIDE.search(pair)):
+        if equals and (SECRET.search(name) or EMBEDDED_SECRET.search(pair)):
             raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
         configuration |= variables.of_pair(pair, configuration)
     for name, value in configuration.items():
         if SECRET.search(name) and not isinstance(scalars.meant(value), bool | dict):
             configuration[name] = scalars.as_written(value)  # the password 010 is no number
     blocks = {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
-    return variables.settled(content | blocks)
+    return value_types.settled(content | blocks)
 
 
 def for_commands() -> dict[str, str]:
@@ -116,13 +123,13 @@ class _References:
         """Secrets from the arguments and headers of activities, as a group of `secrets`."""
 
     def configuration(self, entries: dict[str, Any]) -> dict[str, Any]:
-        """Return a `configuration` block."""
+        """Return a `configuration` block with its secrets replaced."""
         return {name: self._setting(value, bool(SECRET.search(name))) for name, value in entries.items()}
 
     def _setting(self, value: Any, secret: bool) -> Any:
         if isinstance(value, str):
-            return self._put(value, secret) if secret or INSIDE.search(value) else value
-        return self.activities(self._read(value, secret))
+            return self._export(value, secret) if secret or EMBEDDED_SECRET.search(value) else value
+        return self.activities(self._copied_variable(value, secret))
 
     def secrets(self, entry: Any, configuration: dict[str, Any]) -> Any:
         """Return a `secrets` block, or an entry of one; `configuration` says where the caller's Vault is."""
@@ -131,28 +138,34 @@ class _References:
         if isinstance(entry, dict) and entry.get("type") != "env":
             return {name: self.secrets(value, configuration) for name, value in entry.items()}
         is_literal = isinstance(entry, (str, int, float)) and not isinstance(entry, bool)
-        return self._put(str(entry), secret=True) if is_literal else self._read(entry, secret=True)
+        return self._export(str(entry), secret=True) if is_literal else self._copied_variable(entry, secret=True)
 
-    def activities(self, node: Any, inside: bool = False) -> Any:
+    def activities(self, node: Any, in_arguments: bool = False) -> Any:
         """Return the activities with the secrets in their arguments, headers and URLs replaced by references."""
-        if isinstance(node, str) and inside:
-            return INSIDE.sub(lambda found: found[1] + self._refer(found[2]), node)
+        if isinstance(node, str) and in_arguments:
+            return EMBEDDED_SECRET.sub(lambda match: match[1] + self._reference_to(match[2]), node)
         if isinstance(node, list):
             after_option = [False, *(bool(re.fullmatch("--(password|token)", str(each))) for each in node)]
             return [
-                self._refer(each)
-                if inside and secret and isinstance(each, str) and not REFERENCE.search(each)
-                else self.activities(each, inside)
-                for each, secret in zip(node, after_option, strict=False)
+                self._value(each, in_arguments, is_secret=in_arguments and follows)
+                for each, follows in zip(node, after_option, strict=False)
             ]
-        if not isinstance(node, dict):
-            return node
-        return {
-            name: self._refer(value)
-            if inside and isinstance(value, str) and SECRET.search(str(name)) and not REFERENCE.search(value)
-            else self.activities(value, inside or name in ("arguments", "headers", "url"))
-            for name, value in node.items()
-        }
+        if isinstance(node, dict):
+            return {
+                name: self._value(
+                    value,
+                    in_arguments or name in ("arguments", "headers", "url"),
+                    is_secret=in_arguments and bool(SECRET.search(str(name))),
+                )
+                for name, value in node.items()
+            }
+        return node
+
+    def _value(self, value: Any, in_arguments: bool, is_secret: bool) -> Any:
+        """Replace a text that its name or option marks as a secret; search any other value for secrets."""
+        if is_secret and isinstance(value, str) and not REFERENCE.search(value):
+            return self._reference_to(value)
+        return self.activities(value, in_arguments)
 
     def _from_vault(self, entry: dict[str, Any], configuration: dict[str, Any]) -> Any:
         """Read the secret from Vault now, because only this process knows the caller's proxy and `VAULT_CACERT`."""
@@ -163,32 +176,37 @@ class _References:
             why = " ".join(str(error).split()) or type(error).__name__
             raise FileError(f"{self._file}: Vault did not return the secret {entry.get('path')}: {why}") from None
 
-    def _refer(self, value: str) -> str:
+    def _reference_to(self, value: str) -> str:
+        """Move a secret out of a step, and return the `${name}` that takes its place."""
         name = f"literal_{len(self.literals)}"
-        self.literals[name] = self._put(value, secret=True)
+        self.literals[name] = self._export(value, secret=True)
         return f"${{{name}}}"
 
-    def _read(self, entry: Any, secret: bool) -> Any:
+    def _copied_variable(self, entry: Any, secret: bool) -> Any:
         """Return an `env` entry that points to a copy of its variable, because this process may drop the original."""
         if not isinstance(entry, dict) or entry.get("type") != "env" or str(entry["key"]).startswith(OURS):
             return entry
         value = CALLERS.get(entry["key"], os.environ.get(entry["key"]))
-        if entry.get("env_var_type") == "bool" and isinstance(
-            text := entry.get("default") if value is None else value, str
-        ):
+        text = entry.get("default") if value is None else value
+        if entry.get("env_var_type") == "bool" and isinstance(text, str):
             try:
                 value = str(scalars.switch(text))  # the toolkit takes `off` and every typo for true
             except ValueError as wanted:
                 raise FileError(f"{self._file} reads {entry['key']}, which takes {wanted}") from None
         if value is not None:
-            return entry | self._put(value, secret)
+            return entry | self._export(value, secret)
         if "default" in entry:
             return entry
         raise FileError(f"{self._file} reads {entry['key']}, which is not set: export {entry['key']}=...")
 
-    def _put(self, value: str, secret: bool) -> dict[str, str]:
-        for found in () if secret else INSIDE.finditer(value):
-            self._put(found[2], secret=True)
+    def _export(self, value: str, secret: bool) -> dict[str, str]:
+        """Put a value into a new variable, and return the toolkit's entry that reads it.
+
+        A secret inside an ordinary value gets a variable too, so that our control removes it from the logs.
+        """
+        if not secret:
+            for match in EMBEDDED_SECRET.finditer(value):
+                self._export(match[2], secret=True)
         key = f"{SECRETS if secret else 'EXPERIMENT_VALUE_'}{next(_numbers)}"
         os.environ[key] = value
         return {"type": "env", "key": key}

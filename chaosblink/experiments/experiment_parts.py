@@ -1,4 +1,8 @@
-"""Reads and checks the parts of an experiment's file: its steps, victims, stages and settings."""
+"""Reads and checks the parts of a Chaos Toolkit file for `experiment.py`: its steps, victims, stages and settings.
+
+A victim is the selector of the servers that an action hits, such as `COMPONENT/primary`. `our_actions` are the
+providers of the steps that call `chaosblink.actions`.
+"""
 
 from __future__ import annotations
 
@@ -42,38 +46,42 @@ def upgrade(content: dict[str, Any]) -> None:
 def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
     entries = content.get("configuration", {})
-    later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
-    settings = {name: entry for name, entry in entries.items() if name not in later}
+    # Only a round can fill in a setting that comes from one of its variables or from a probe.
+    deferred = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
+    settings = {name: entry for name, entry in entries.items() if name not in deferred}
     written = [each["arguments"]["victim"] for each in our_actions if "victim" in each.get("arguments", ())]
-    found = substitute(written, configuration := load_configuration(settings), None)
-    for victim in found:
-        if victim is not None and (why := _misnamed(str(victim), later)):
+    configuration = load_configuration(settings)
+    resolved = substitute(written, configuration, None)
+    for victim in resolved:
+        if victim is not None and (why := _misnamed(str(victim), deferred)):
             raise PlatformError(f"{file}: {why}")
     try:
-        arguments.prepare(content, configuration, later)
+        arguments.prepare(content, configuration, deferred)
     except PlatformError as error:
         raise PlatformError(f"{file}: {error}") from None
-    return found, configuration
+    return resolved, configuration
 
 
 def reworded(
     content: dict[str, Any], our_actions: list[dict[str, Any]], configuration: dict[str, Any]
 ) -> dict[str, Any]:
-    """Return the experiment with a title and an event that are true for its configuration."""
+    """Correct an experiment's title and event if its setting `clients` makes a partition cut off the clients too."""
     if "clients" not in configuration:
         return content
-
-    def true(text: str) -> str:
-        return next((text.replace(old, new) for old, new in _WITH_CLIENTS.items() if old in text), text)
-
-    cuts = [each for each in our_actions if each["func"] == "isolate"]
-    chosen = [substitute(each.get("arguments", {}), configuration, None).get("clients") or False for each in cuts]
-    if not any(scalars.switch(each) for each in chosen if "$" not in str(each)):
+    partitions = [each.get("arguments", {}) for each in our_actions if each["func"] == "isolate"]
+    switches = [substitute(each, configuration, None).get("clients") or False for each in partitions]
+    if not any(scalars.switch(each) for each in switches if "$" not in str(each)):
         return content
-    extensions = [
-        each | {"event": true(each["event"])} if "event" in each else each for each in content.get("extensions", ())
-    ]
-    return content | {"title": true(str(content["title"]))} | ({"extensions": extensions} if extensions else {})
+    corrected = content | {"title": _with_clients(str(content["title"]))}
+    if extensions := content.get("extensions"):
+        corrected["extensions"] = [
+            each | {"event": _with_clients(each["event"])} if "event" in each else each for each in extensions
+        ]
+    return corrected
+
+
+def _with_clients(text: str) -> str:
+    return next((text.replace(old, new) for old, new in _WITH_CLIENTS.items() if old in text), text)
 
 
 def setting(
@@ -82,27 +90,27 @@ def setting(
     """Return a number among an experiment's `extensions`; PlatformError if it is invalid."""
     value = extensions.get(name, default)
     try:
-        if (found := convert(value)) < least:
+        if (number := convert(value)) < least:
             raise ValueError(f"{least} or more")
     except ValueError as wanted:
         raise PlatformError(f"{file}: {name} takes {wanted}, not {value!r}") from None
-    return found
+    return number
 
 
 def staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> Staging:
-    """Return what a staged action does; PlatformError if that cannot work."""
+    """Return the stage of a failover at which the action `staged` acts, and how; PlatformError if it cannot work."""
     values = arguments.converted(actions.staged, substitute(written, configuration, None))
-    found = Staging(**{name: value for name, value in values.items() if name != "ttl"})
-    if why := found.mistake:
+    planned = Staging(**{name: value for name, value in values.items() if name != "ttl"})
+    if why := planned.mistake:
         raise PlatformError(f"{file}: {why}")
-    return found
+    return planned
 
 
-def _misnamed(victim: str, later: set[str]) -> str:
-    """Return why a victim can never be found; `later` are the settings that have no value before a round."""
+def _misnamed(victim: str, deferred: set[str]) -> str:
+    """Return why a victim can never be found; `deferred` are the settings that have no value before a round."""
     if not (open_names := Template(victim).get_identifiers()):
         return selectors.mistake(victim.partition(WITHOUT)[0]) if victim not in ("", selectors.CONTROL_PLANE) else ""
-    unset = [name for name in open_names if name not in later]
+    unset = [name for name in open_names if name not in deferred]
     return f"{victim} needs a value: add it to `configuration`, or use --var {unset[0]}=..." if unset else ""
 
 
@@ -117,12 +125,12 @@ def steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def may_inject(provider: dict[str, Any]) -> bool:
-    """Return whether an action is code that may call this product's actions."""
+    """Return whether an action may inject our faults, because it or its module's source mentions this product."""
     if provider["type"] != "python" or "chaosblink." in str(provider):
         return "chaosblink." in str(provider)
     try:
-        found = find_spec(provider["module"])
+        module = find_spec(provider["module"])
     except ImportError:
         return False
-    source = Path(found.origin or "") if found else Path()
+    source = Path(module.origin or "") if module else Path()
     return source.is_file() and b"chaosblink" in source.read_bytes()

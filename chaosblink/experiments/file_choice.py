@@ -1,4 +1,8 @@
-"""The experiments for a platform file: which there are, and which the options choose."""
+"""Lists the experiments that a platform file allows, and chooses among them by the options of a run.
+
+Most of them have no file: they are made from the shared methods for each kind of server (`for_platform`), or take
+servers away (`single_points`). `parts` are the platform file's entries, by kind of server.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +29,15 @@ from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.system.plugins import installed
 
 _ALIKE = 0.92
-"""Names that are this similar differ by one or two letters."""
+"""Names that are this similar (difflib's ratio, 0 to 1) differ by one or two letters."""
 
 
 def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
-    """Return the experiments for the file's servers, and for the kinds that it lacks."""
+    """Return the experiments by name. Those for servers that the file lacks are included, and refused later."""
     shipped = [kind for kind in components.describable() if kind in installed("components")]
     kinds = dict.fromkeys(kind for kind in (*shipped, *parts) if not is_other(kind))
-    found = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
-    return found | single_points.experiments(usable(parts))
+    of_methods = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
+    return of_methods | single_points.experiments(usable(parts))
 
 
 def experiments(parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None) -> list[Experiment]:
@@ -42,20 +46,20 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
     storm_s = experiment.storm_length(options)
     possible, description = catalogue(parts, storm_s), Description(parts.content)
 
-    def find(said: str) -> Experiment:
-        if made := possible.get(said) or single_points.of_one_server(said, parts):
+    def find(name: str) -> Experiment:
+        if made := possible.get(name) or single_points.of_one_server(name, parts):
             return made
-        if not Path(said).is_file():
-            why = f"{said} cannot be run with --platform: {refusals.why_not_shared(experiment.find(said))}"
+        if not Path(name).is_file():
+            why = f"{name} cannot be run with --platform: {refusals.why_not_shared(experiment.find(name))}"
             raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
-        own = experiment.find(said, options.variables, options.var_files, description)
+        own = experiment.find(name, options.variables, options.var_files, description)
         back_within = description.settings(own.component, own.name).back_within
         return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
 
-    _check_names(parts, [*possible, WATCHED, *(Path(said).stem for said in options.experiments)])
+    _check_names(parts, [*possible, WATCHED, *(Path(name).stem for name in options.experiments)])
     if options.experiments:
-        found = experiment.named(options, find)
-        return _with_values(found, options, description, complain) if options.variables or options.var_files else found
+        named = experiment.named(options, find)
+        return _with_values(named, options, description, complain) if options.variables or options.var_files else named
     if storm_s:
         return [possible["storm"]] if "storm" in possible else []
     if options.everything:
@@ -66,7 +70,7 @@ def experiments(parts: Parts, options: Options, complain: Callable[[str], None] 
 
 
 def _check_names(parts: Parts, known: list[str]) -> None:
-    """Raise PlatformError for an entry of `experiments` that is a slip for a known name, so that no limit is lost.
+    """Raise PlatformError for an entry of `experiments` that misspells a known name, so that no limit is lost.
 
     Any other name may be that of a user's own experiment which is not part of this run.
     """
@@ -77,24 +81,25 @@ def _check_names(parts: Parts, known: list[str]) -> None:
             raise PlatformError(f"{EXPERIMENTS}.{name} names a file: write {file.stem}")
         # A name that differs only in its digits is that of a variant.
         close = get_close_matches(name, known, cutoff=_ALIKE)
-        if slips := [each for each in close if re.sub(r"[\d-]", "", each) != re.sub(r"[\d-]", "", name)]:
-            raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {slips[0]}?")
+        if intended := [each for each in close if re.sub(r"[\d-]", "", each) != re.sub(r"[\d-]", "", name)]:
+            raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {intended[0]}?")
 
 
 def _with_values(
-    found: list[Experiment], options: Options, description: Description, complain: Callable[[str], None]
+    named: list[Experiment], options: Options, description: Description, complain: Callable[[str], None]
 ) -> list[Experiment]:
     """Give `--var` and `--var-file` to the experiments of shared methods; a user's own file has them already."""
-    templates = {each.name: _template(each, description) for each in found if not each.file.suffix}
+    # An experiment whose `file` has no suffix was made from a method.
+    templates = {each.name: _template(each, description) for each in named if not each.file.suffix}
     filled = {name: with_variables(each, options.variables, options.var_files) for name, each in templates.items()}
-    sources = [templates.get(each.name, each.file) for each in found]
+    sources = [templates.get(each.name, each.file) for each in named]
     check_used(options.variables, sources, complain, options.var_files, description)
 
     def changed(made: Experiment) -> Experiment:
         parsed = experiment.parsed(made.file, filled[made.name])
         return replace(made, content=parsed.content, title=parsed.title, staging=parsed.staging)
 
-    return [changed(each) if "configuration" in templates.get(each.name, ()) else each for each in found]
+    return [changed(each) if "configuration" in templates.get(each.name, ()) else each for each in named]
 
 
 def _template(made: Experiment, description: Description) -> dict[str, Any]:
@@ -105,8 +110,8 @@ def _template(made: Experiment, description: Description) -> dict[str, Any]:
 
 
 def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
-    """Return the file without the servers that cannot be used alone."""
-    alone = {kind: why for kind in parts if (why := refusals.missing(kind, parts))}
-    for kind, why in alone.items():
+    """Return the file without the entries that depend on a missing one, such as a pooler without its database."""
+    incomplete = {kind: why for kind in parts if (why := refusals.missing(kind, parts))}
+    for kind, why in incomplete.items():
         progress(f"{components.KNOWN[kind].title} is not tried: {why}")
-    return Parts({kind: entry for kind, entry in parts.content.items() if kind not in alone})
+    return Parts({kind: entry for kind, entry in parts.content.items() if kind not in incomplete})

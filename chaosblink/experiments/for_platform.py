@@ -1,4 +1,10 @@
-"""The experiments of a described platform, and the engine's promises with the bounds of its description."""
+"""Makes the experiments for a described platform, and binds the engine's promises to them.
+
+The description is a platform file: the user's servers, with bounds such as `back_within`. `experiments` applies each
+shared method to each component. `promised` turns the engine's promise templates into promises. In a template,
+`applies_to` and `needs` say which experiments it judges, `for_each` repeats it for each store or path, and `$word` and
+the name of a bound are filled in from the experiment and the description.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +33,7 @@ STORM = "storm"
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
 ONLY_LEADER = "an endpoint shows only the server that leads"
+"""Why a managed service, of which we see one endpoint, leaves promises not run. `UNCHECKED` lists their subjects."""
 UNCHECKED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
 ENDPOINT_SENTENCES = {
     "nothing-acknowledged-is-lost": (
@@ -36,32 +43,32 @@ ENDPOINT_SENTENCES = {
     "fault-is-gone": "The run leaves nothing on the service",
 }
 """Narrower sentences for promises that one endpoint can show only in part."""
-READING = ("GET", "HEAD", "OPTIONS")
-IN_A_ROW = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
+READING_METHODS = ("GET", "HEAD", "OPTIONS")
+REPEATED_OUTAGES = {"rolling-restart", "every-pod-replaced", "many-switchovers"}
 """The faults and tags with which a single step interrupts service several times."""
 ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 
 def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
     """Return the experiment of each method for each of these components, and a storm through the described stores."""
-    found = [
-        _made(name, component, role, description)
+    made = [
+        _from_method(name, component, role, description)
         for component in components
         for name, method in methods.shared().items()
         for role in method.roles(component)
         if component in description.managed or methods.THROUGH_ENDPOINT not in method.tags
     ]
-    if hit := list(storm_plan.victims_among(description.components)):
-        slowest = max(description.settings(store, STORM).redundant_within for store in hit)
+    if stormed := list(storm_plan.victims_among(description.components)):
+        slowest = max(description.settings(store, STORM).redundant_within for store in stormed)
         storm = experiment.with_storm_of(
-            _made(STORM, hit[0], "", description, redundant_within=slowest), storm_s or STORM_S
+            _from_method(STORM, stormed[0], "", description, redundant_within=slowest), storm_s or STORM_S
         )
-        tags = (*hit, STORM)
-        found.append(replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1))
-    return {each.name: each for each in found}
+        tags = (*stormed, STORM)
+        made.append(replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1))
+    return {each.name: each for each in made}
 
 
-def _made(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
+def _from_method(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
     name, content = methods.new(method, component, role, description, **settings)
     made = experiment.parsed(Path(name), content)
     return replace(
@@ -77,52 +84,62 @@ def _made(method: str, component: str, role: str, description: Description, **se
 
 def promised(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
     """Return the promises of these experiments; `copies` is the number of each store's servers."""
-    cases = [_Case(each, description, copies) for each in chosen]
-    found: dict[str, Promise] = {}
-    for entry in promises.of_engine():
-        for case in (each for each in cases if each.is_judged_by(entry)):
-            for promise in case.promises(entry):
-                if found.get(promise.id, promise).bound != promise.bound:  # this experiment has a bound of its own
-                    promise = replace(promise, id=f"{promise.id}-in-{case.name}")
-                found.setdefault(promise.id, promise).experiments.append(case.name)
-    return list(found.values())
+    binders = [_Binder(each, description, copies) for each in chosen]
+    by_id: dict[str, Promise] = {}
+    for template in promises.of_engine():
+        for binder in (each for each in binders if each.is_judged_by(template)):
+            for promise in binder.promises(template):
+                if by_id.get(promise.id, promise).bound != promise.bound:  # this experiment has a bound of its own
+                    promise = replace(promise, id=f"{promise.id}-in-{binder.name}")
+                by_id.setdefault(promise.id, promise).experiments.append(binder.name)
+    return list(by_id.values())
 
 
 def _own_labels(chosen: Experiment) -> kinds.Labels:
-    """Return the labels of a user's own experiment. Most of its own tags are ignored."""
+    """Return the labels by which promises select a user's own experiment. Most of its own tags are ignored."""
     tags = (chosen.component, "own-file")
     if chosen.storm_s:
         return kinds.Labels((*tags, STORM))
     actions = [step["provider"] for step in chosen.content.get("method", ()) if step.get("type") == "action"]
     ours = [each for each in actions if each.get("module") == "chaosblink.actions"]
     faults = sum(each["func"] != "revert" if each in ours else experiment_parts.may_inject(each) for each in actions)
-    several = faults > 1 or IN_A_ROW & {*chosen.faults, *chosen.tags}
+    several = faults > 1 or REPEATED_OUTAGES & {*chosen.faults, *chosen.tags}
     return kinds.Labels((*tags, "several-faults") if several else tags)
 
 
-class _Case:
-    """One experiment on a described platform. It selects the promises that apply and fills in words and bounds."""
+class _Binder:
+    """Selects the promise templates that judge one experiment, and fills in their words and bounds."""
 
     def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
         self.name, self._chosen, self._description, self._copies = chosen.name, chosen, description, copies
         self._store = store_for(chosen.component)
+        """The store that is the component under fault, or is behind it."""
         self._hit = (
             [tag for tag in chosen.tags if tag in description.components] if chosen.storm_s else [chosen.component]
         )
+        """The components whose bounds apply: the one under fault, or all that a storm or a lost server may affect."""
         if chosen.component == SERVERS:
             self._hit = description.components or self._hit
         self._labels = _own_labels(chosen) if chosen.file.suffix else kinds.Labels(chosen.tags, chosen.method)
         self._stores = {name: store for name in description.components if (store := stores.kind(name))}
         self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
+        """The stores that must lose no acknowledged write."""
 
-    def is_judged_by(self, entry: dict[str, Any]) -> bool:
+    def is_judged_by(self, template: dict[str, Any]) -> bool:
         """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
+        facts, needs = self._facts(), template.get("needs", {})
+        if not all(facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in needs.items()):
+            return False
+        applies_to = template["applies_to"]
+        return applies_to == kinds.EVERY or bool(kinds.matching(applies_to, {self.name: self._labels}))
+
+    def _facts(self) -> dict[str, str | bool]:
+        """Return the value of each key that a template's `needs` may ask for."""
         store = self._stores.get(self._store)
         hit = [self._stores[name] for name in self._hit if name in self._stores] if self._chosen.storm_s else [store]
-        judged = {
-            name for name, each in self._stores.items() if each.stock_clients
-        } - self._description.without_libraries
-        facts = {
+        with_stock_clients = {name for name, each in self._stores.items() if each.stock_clients}
+        with_stock_clients -= self._description.without_libraries
+        return {
             "store": self._store if store else "",
             "described": self._chosen.component in self._description.components,
             "other_stores": any(name != self._store for name in self._stores),
@@ -130,64 +147,67 @@ class _Case:
             "may_lose": bool(store and self._may_lose(self._store)),
             "names_servers": all(each and each.names_servers for each in hit),
             "all_write": bool(store and store.server.all_write),
-            "applications": self._store in judged,
-            "stock_clients": bool(judged),
+            "applications": self._store in with_stock_clients,
+            "stock_clients": bool(with_stock_clients),
             "logins": plugins.load("paths", LOGIN_PATH).component in self._description.components,
         }
-        met = (facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in entry.get("needs", {}).items())
-        kind = entry["applies_to"]
-        return all(met) and (kind == kinds.EVERY or bool(kinds.matching(kind, {self.name: self._labels})))
 
-    def promises(self, entry: dict[str, Any]) -> Iterator[Promise]:
-        """Yield the promise of an entry, or one for each path of the user's application."""
-        if entry.get("for_each") in ("store", "lossy_store", "other_store"):
-            yield from map(self._with_scope, self._of_each_store(entry))
-            return
-        if not entry.get("for_each"):
-            promise = self._filled(entry, self._words(), self._bounds())
-            yield from map(self._with_scope, _narrowed(promise) if self._description.managed else [promise])
-            return
+    def promises(self, template: dict[str, Any]) -> Iterator[Promise]:
+        """Yield the promises of a template: one, or one for each store or path that its `for_each` selects."""
+        if not template.get("for_each"):
+            promise = self._filled(template, self._words(), self._bounds())
+            yield from map(self._with_scope, _for_endpoint(promise) if self._description.managed else [promise])
+        elif template["for_each"] in ("store", "lossy_store", "other_store"):
+            yield from map(self._with_scope, self._for_each_store(template))
+        else:
+            yield from self._for_each_path(template)
+
+    def _for_each_path(self, template: dict[str, Any]) -> Iterator[Promise]:
+        """Yield a promise for each path of the user's application, with that path's own bounds."""
         for name, path in self._description.paths.items():
             about_loss = next((key for key in ("may_lose", READ_BACK) if key in path), "")
-            if entry["for_each"] in ("path", about_loss):
+            if template["for_each"] in ("path", about_loss):
                 own = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
                 words = self._words(name=name, path=own_path(name, path), application=OWN_PATH + name)
-                yield self._filled(entry, words, self._bounds() | own)
-        if self._description.has_locustfile and entry["for_each"] == "path":
-            yield self._filled(entry, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
+                yield self._filled(template, words, self._bounds() | own)
+        if self._description.has_locustfile and template["for_each"] == "path":
+            yield self._filled(template, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
 
     def _with_scope(self, promise: Promise) -> Promise:
         """Add to a promise about lost writes which clients it does not cover."""
         paths = self._description.paths.items()
-        others = [
+        uncovered = [
             f"the path {name}"
             for name, path in paths
-            if str(path.get("method", "GET")).upper() not in READING and READ_BACK not in path
+            if str(path.get("method", "GET")).upper() not in READING_METHODS and READ_BACK not in path
         ]
-        others += ["the locustfile"] if self._description.has_locustfile else []
-        others += [
+        uncovered += ["the locustfile"] if self._description.has_locustfile else []
+        uncovered += [
             each for store in self._stores.values() if not store.finds_stock_writes for each in store.stock_clients
         ]
-        if promise.checker not in of_kind(Kind.LOSS) or not others:
+        if promise.checker not in of_kind(Kind.LOSS) or not uncovered:
             return promise
-        scope = f"; this covers the suite's own writers, but not {names(others)}"
+        scope = f"; this covers the suite's own writers, but not {names(uncovered)}"
         return replace(promise, sentence=promise.sentence + scope, case_name=promise.case_name or promise.sentence)
 
-    def _of_each_store(self, entry: dict[str, Any]) -> Iterator[Promise]:
+    def _for_each_store(self, template: dict[str, Any]) -> Iterator[Promise]:
         for name, store in self._stores.items():
             settings = self._description.settings(name, self.name)
-            if {"store": True, "lossy_store": settings.may_lose, "other_store": name != self._store}[entry["for_each"]]:
+            is_selected = {"store": True, "lossy_store": settings.may_lose, "other_store": name != self._store}
+            if is_selected[template["for_each"]]:
                 words = self._words(name=name, path=f"{name}-1" if store.server.has_sets else name)
-                yield self._filled(entry, words, {key: getattr(settings, key) for key in BOUNDS})
+                yield self._filled(template, words, {key: getattr(settings, key) for key in BOUNDS})
 
-    def _filled(self, entry: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
-        fields = {key: value for key, value in entry.items() if key not in promises.OF_ENGINE_ONLY}
+    def _filled(self, template: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
+        """Return the promise of a template. `bounds` are in seconds, and a promise has milliseconds."""
+        fields = {key: value for key, value in template.items() if key not in promises.OF_ENGINE_ONLY}
         fields = {"source": "the platform file", **_with_words(fields, words), "experiments": []}
         if fields["bound"] in BOUNDS:
             fields["bound"] = 1000 * bounds[fields["bound"]]
         return Promise(**fields)
 
     def _may_lose(self, store: str) -> int:
+        """Return the seconds of writes that a store may lose. An experiment's own limit applies only if it is hit."""
         is_hit = self._store in (store, SERVERS) or self._chosen.storm_s
         return self._description.settings(store, self.name if is_hit else "").may_lose
 
@@ -199,6 +219,7 @@ class _Case:
         }
 
     def _words(self, **more: str) -> dict[str, Any]:
+        """Return the value of each `$word` in a template. A `file` with a suffix is an experiment of the user."""
         chosen, tags = self._chosen, self._labels.tags
         event = "the fault" if chosen.file.suffix else kinds.extension(chosen.content)["event"]
         return more | {
@@ -215,7 +236,7 @@ class _Case:
         }
 
 
-def _narrowed(promise: Promise) -> Iterator[Promise]:
+def _for_endpoint(promise: Promise) -> Iterator[Promise]:
     """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
     unchecked = replace(promise, checker="not_run", arguments={"why": ONLY_LEADER})
     if checker(promise.checker).needs_servers:

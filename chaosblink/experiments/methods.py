@@ -1,7 +1,8 @@
 """Completes an experiment from a method in `experiments/methods/` and the platform's description.
 
-A method is written once for all components. Its file has the steps that inject the fault, and says how the fault
-ends. The steady state, the hold, the revert and the wait for redundancy are added here (experiments/README.md).
+A method, such as `kill`, is written once for all components. Its file has the steps that inject the fault, and says
+how the fault ends. The steady state, the hold, the revert and the wait for redundancy are added here
+(experiments/README.md). The description has each component's bounds, from which all timeouts follow.
 """
 
 from __future__ import annotations
@@ -41,7 +42,9 @@ AFTER_FAILOVER, AFTER_RESTART = "after-the-failover", "after-the-restart"
 _AFTER_SERVICE = "after-the-clients-are-served"
 """Like AFTER_FAILOVER, but it also waits for the clients if no leader is hit, because the undo would end a hang."""
 ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART, _AFTER_SERVICE)
+"""The values of `ends`, which says when a method's fault is undone."""
 HELD, HEALS = "held-then-undone", "heals-itself"
+"""The tags of an experiment whose fault we undo, and of one whose fault ends by itself."""
 UNTIL_SERVED = "held-until-served"
 """The tag of an experiment that undoes its fault only when the clients are served without the victim."""
 THROUGH_ENDPOINT = "through-endpoint"
@@ -56,7 +59,8 @@ SPARE_S, LONGEST_TTL_S = 60, 3600
 """What a fault's time to live adds to its steps, and the longest one that agents accept."""
 CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
 CONTROL = {"type": "python", "module": "chaosblink.controls"}
-_WRITTEN_OUT, _CHECKSUM = ("steady-state-hypothesis", "method", "rollbacks"), "written_out"
+"""The provider of our Chaos Toolkit control."""
+WRITTEN_OUT, _CHECKSUM = ("steady-state-hypothesis", "method", "rollbacks"), "written_out"
 """The parts that a default experiment's file shows of its shared method, and the extension with their checksum."""
 
 
@@ -112,11 +116,15 @@ def new(method: str, component: str, role: str, description: Description, **sett
         "extensions": [{"name": "chaosblink", "method": method, "role": role, **settings}],
         "controls": [{"name": "chaosblink", "provider": CONTROL}],
     }
-    use = _Use(content, description)
-    content |= {"title": use.event[0].upper() + use.event[1:], "description": use.method.description, "tags": use.tags}
-    if "kubernetes" in use.tags:  # which reports a pod ready seconds after it serves
+    applied = _AppliedMethod(content, description)
+    content |= {
+        "title": applied.event[0].upper() + applied.event[1:],
+        "description": applied.method.description,
+        "tags": applied.tags,
+    }
+    if "kubernetes" in applied.tags:  # which reports a pod ready seconds after it serves
         content["runtime"] = {"hypothesis": {"strategy": "before-method-only"}}
-    return use.name, completed(content, description)
+    return applied.name, completed(content, description)
 
 
 def completed(content: Content, description: Description | None = None) -> Content:
@@ -124,20 +132,25 @@ def completed(content: Content, description: Description | None = None) -> Conte
     if not {"method", "ends"} & extension(content).keys():
         return content
     content = _without_written_out(content)
-    use = _Use(content, description or installed_description())
+    applied = _AppliedMethod(content, description or installed_description())
     used_up = ("method", "ends", _CHECKSUM, *READERS)
-    own = {key: value for key, value in extension(content).items() if key not in used_up}
-    own = {"round_takes_s": use.longest_s, **own, "event": use.event, "redis_wait": use.settings.redis_wait}
-    whole = {
-        "contributions": CONTRIBUTIONS,
-        "steady-state-hypothesis": use.steady_state(),
-        **content,
-        "method": list(use.steps()),
+    extended = {key: value for key, value in extension(content).items() if key not in used_up}
+    extended = {
+        "round_takes_s": applied.longest_s,
+        **extended,
+        "event": applied.event,
+        "redis_wait": applied.settings.redis_wait,
     }
-    whole["extensions"] = [own if each["name"] == own["name"] else each for each in content["extensions"]]
-    if values := {**use.method.configuration, **use.settings.configuration, **content.get("configuration", {})}:
-        whole["configuration"] = values
-    return whole
+    result = {
+        "contributions": CONTRIBUTIONS,
+        "steady-state-hypothesis": applied.steady_state(),
+        **content,
+        "method": list(applied.steps()),
+    }
+    result["extensions"] = [extended if each["name"] == extended["name"] else each for each in content["extensions"]]
+    if values := {**applied.method.configuration, **applied.settings.configuration, **content.get("configuration", {})}:
+        result["configuration"] = values
+    return result
 
 
 def complete(experiment: Content, configuration: Content) -> None:
@@ -156,20 +169,21 @@ def _without_written_out(content: Content) -> Content:
     """
     if not {"method", _CHECKSUM} <= extension(content).keys():
         return content
-    if extension(content)[_CHECKSUM] != _checksum(content):
+    if extension(content)[_CHECKSUM] != checksum(content):
         raise PlatformError(
             "its steps, hypothesis or rollbacks were changed, but it still names a shared method: "
             "remove `method` from its `extensions`, or edit the output of `chaosblink show` instead"
         )
-    return {key: value for key, value in content.items() if key not in _WRITTEN_OUT}
+    return {key: value for key, value in content.items() if key not in WRITTEN_OUT}
 
 
-def _checksum(content: Content) -> str:
-    parts = scalars.meant({key: content.get(key) for key in _WRITTEN_OUT})
+def checksum(content: Content) -> str:
+    """Return the checksum of an experiment's written-out steps, by which a user's changes to them are noticed."""
+    parts = scalars.meant({key: content.get(key) for key in WRITTEN_OUT})
     return f"{zlib.crc32(json.dumps(parts, sort_keys=True, default=str).encode()):08x}"
 
 
-class _Use:
+class _AppliedMethod:
     """One method, applied to one component of one platform."""
 
     def __init__(self, content: Content, description: Description) -> None:
@@ -212,8 +226,8 @@ class _Use:
         return min(self._ttl, 900) + self._redundant_within
 
     @property
-    def _well(self) -> str:
-        """What the probes of redundancy show."""
+    def _healthy_word(self) -> str:
+        """The word for a healthy component in the names of steps. An endpoint shows no redundancy."""
         return "in service" if THROUGH_ENDPOINT in self.method.tags else "redundant"
 
     @property
@@ -256,7 +270,7 @@ class _Use:
     def steady_state(self) -> Content:
         """Return the hypothesis: every component involved is redundant, and a login succeeds."""
         verb = "is" if len(self._components) == 1 else "are"
-        title = f"{', '.join(self._components)} {verb} {self._well}, logins succeed"
+        title = f"{', '.join(self._components)} {verb} {self._healthy_word}, logins succeed"
         probes = [_probe(title, "steady", components=self._components)]
         for each in self.settings.cluster_probes if "kubernetes" in self._content["tags"] else ():
             probes.append(_step("probe", each["name"], each["module"], each["func"], each.get("arguments", {})))
@@ -282,7 +296,10 @@ class _Use:
             yield _step("action", "end the fault", "chaosblink.actions", "revert", {})
         for name in self._components:
             yield _probe(
-                f"{name} is {self._well} again", "becomes_redundant", component=name, within=self._redundant_within
+                f"{name} is {self._healthy_word} again",
+                "becomes_redundant",
+                component=name,
+                within=self._redundant_within,
             )
 
 

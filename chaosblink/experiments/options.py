@@ -63,7 +63,6 @@ class Options:
             if chosen is True:
                 words.append(flag)
             else:
-                words += [
-                    word for each in (chosen if isinstance(chosen, tuple) else [chosen]) for word in (flag, f"{each}")
-                ]
+                for value in chosen if isinstance(chosen, tuple) else [chosen]:
+                    words += [flag, f"{value}"]
         return words

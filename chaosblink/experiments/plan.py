@@ -1,4 +1,7 @@
-"""Plans a run from its seed: the order of the experiments, and each round's set, delay and random choices."""
+"""Plans a run from its seed: the order of the experiments, and each round's replica set, delay and random choices.
+
+A round is one execution of an experiment. The same seed gives the same plan, so that any round can be replayed.
+"""
 
 from __future__ import annotations
 
@@ -73,12 +76,12 @@ def make(experiments: Iterable[Experiment], options: Options, platform: str = ""
 
 def _planned(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
     name, seed = experiment.name, options.seed
-    chance = random.Random(f"{seed}/{name}/{number}")
+    generator = random.Random(f"{seed}/{name}/{number}")
     again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened, load=options.load)
     again = replace(again, variables=options.variables, var_files=tuple(map(_for_user, options.var_files)))
     if options.storm:
         again = replace(again, experiments=(), storm=options.storm)
-    command = f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip()
+    command = f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform}".rstrip()
     if isinstance(experiment, Maintenance):
         kept = shlex.join(Options(weakened=options.weakened, load=options.load).arguments())
         command = " ".join(filter(None, ["chaosblink watch", kept, platform, "-- COMMAND"]))
@@ -86,9 +89,9 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         experiment=name,
         round=number,
         folder=f"{name}/round-{number:02d}",
-        seed=chance.randrange(2**31),
+        seed=generator.randrange(2**31),
         set=experiment.set_number or seeds.set_of(seed, name, number),
-        delay_ms=chance.randrange(LONGEST_DELAY_MS),
+        delay_ms=generator.randrange(LONGEST_DELAY_MS),
         command=command,
     )
 
@@ -98,7 +101,7 @@ def _for_user(file: str) -> str:
     return Path(file).name if Path(file).is_relative_to(MOUNTED) else file
 
 
-def _values() -> list[str]:
+def _chart_options() -> list[str]:
     """Return this command's `--values` and `--set` options. A repeat needs them unless the platform stays up."""
     context = click.get_current_context(silent=True)
     chosen = context.params if context and not context.params.get("keep") else {}

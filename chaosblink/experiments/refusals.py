@@ -1,6 +1,7 @@
 """Decides why an experiment cannot be run. Each function returns the reason, or "" if there is none.
 
-The resolver asks these functions. Whether one fault is possible is the answer of the place's driver.
+The resolver asks these functions. A place is the kind of platform: this machine, other hosts, or a cluster. Its fault
+driver decides whether a single fault is possible there. `parts` are a platform file's entries, by kind of server.
 """
 
 from __future__ import annotations
@@ -48,36 +49,36 @@ def on(chosen: Experiment, target: Target, options: Options | None = None) -> st
     """Return why an experiment cannot be run on a platform, or why these options leave it out."""
     if isinstance(chosen, Maintenance):  # it needs no fault
         return chosen.file_lacks
-    why = _with_file(chosen, target) if isinstance(target, FileTarget) else _without_file(chosen, target)
-    why = why or _of_names(chosen, target)
-    spares_machine = options and options.everything and not options.slow_machine  # a named one runs on any machine
-    return why or (target.too_small(chosen.kind_cores) if spares_machine else "")
+    why = _on_file_target(chosen, target) if isinstance(target, FileTarget) else _on_installed_platform(chosen, target)
+    why = why or _missing_server(chosen, target)
+    checks_size = options and options.everything and not options.slow_machine  # a named one runs on any machine
+    return why or (target.too_small(chosen.kind_cores) if checks_size else "")
 
 
-def _with_file(chosen: Experiment, target: FileTarget) -> str:
+def _on_file_target(chosen: Experiment, target: FileTarget) -> str:
     """Ask the file before the servers, so that a list of experiments needs no account."""
     if isinstance(chosen, SinglePointExperiment):
-        return lacking(chosen, target.parts) or chosen.refused or of_faults(chosen, target)
+        return lacking(chosen, target.parts) or chosen.refused or fault_refusal(chosen, target)
     return (
         lacking(chosen, target.parts)
-        or of_faults(chosen, target)
-        or of_place(chosen, target)
+        or fault_refusal(chosen, target)
+        or place_refusal(chosen, target)
         or next((target.why_absent(name) for name in _components(chosen) if name not in target.parts), "")
-        or _of_restart(chosen, target)
+        or _restart_refusal(chosen, target)
     )
 
 
-def _without_file(chosen: Experiment, target: Target) -> str:
+def _on_installed_platform(chosen: Experiment, target: Target) -> str:
     return (
-        of_place(chosen, target)
+        place_refusal(chosen, target)
         or next((target.why_absent(name) for name in _components(chosen) if not target.instances(name)), "")
-        or _of_restart(chosen, target)
-        or _of_service(chosen, target)
-        or of_faults(chosen, target)
+        or _restart_refusal(chosen, target)
+        or _service_refusal(chosen, target)
+        or fault_refusal(chosen, target)
     )
 
 
-def _of_names(chosen: Experiment, target: Target) -> str:
+def _missing_server(chosen: Experiment, target: Target) -> str:
     """Return which of the servers that the experiment names is missing, so that no fault comes before that error."""
     steps = [step.get("provider", {}) for step in chosen.content.get("method", ())]
     victims = [
@@ -96,7 +97,7 @@ def _components(chosen: Experiment) -> list[str]:
     return [name for name in (*chosen.tags, chosen.component) if name in components.KNOWN]
 
 
-def of_place(chosen: Experiment, target: Target) -> str:
+def place_refusal(chosen: Experiment, target: Target) -> str:
     """Return why an experiment needs another kind of place. Only the target's `kind` is read."""
     if chosen.needs_cluster and not in_cluster(target):
         return NEEDS_CLUSTER
@@ -109,24 +110,25 @@ def of_place(chosen: Experiment, target: Target) -> str:
     return chosen.local_because
 
 
-def of_faults(chosen: Experiment, target: Target) -> str:
+def fault_refusal(chosen: Experiment, target: Target) -> str:
     """Return why the platform does not allow the experiment's faults."""
     reasons = (faults.driver_of(target).refusal_for(fault, chosen.component) for fault in sorted(chosen.faults))
     return "; ".join(dict.fromkeys(filter(None, reasons)))
 
 
-def _of_restart(chosen: Experiment, target: Target) -> str:
+def _restart_refusal(chosen: Experiment, target: Target) -> str:
     return target.cannot_restart_in_partition() if chosen.restarts_in_partition else ""
 
 
-def _of_service(chosen: Experiment, target: Target) -> str:
+def _service_refusal(chosen: Experiment, target: Target) -> str:
     if not chosen.faults & {FAILOVER, "switchover"}:
         return ""
     service = target.services().get(chosen.component, Service())
-    return _of_leader_change(chosen, service.has(ENDPOINT), bool(service.value("hand_over")))
+    return _leader_change_refusal(chosen, service.has(ENDPOINT), bool(service.value("hand_over")))
 
 
-def _of_leader_change(chosen: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
+def _leader_change_refusal(chosen: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
+    """Return why a managed service's failover or a switchover is not possible."""
     if FAILOVER in chosen.faults and not has_endpoint:
         return NEEDS_ENDPOINT
     if "switchover" in chosen.faults and not has_hand_over:
@@ -147,7 +149,7 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
     if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
         return ONLY_FAILOVER
     part = parts.get(chosen.component)
-    return _of_leader_change(chosen, bool(parts.managed), bool(part and part.hand_over))
+    return _leader_change_refusal(chosen, bool(parts.managed), bool(part and part.hand_over))
 
 
 def missing(kind: str, parts: Parts) -> str:

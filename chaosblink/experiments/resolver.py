@@ -1,7 +1,7 @@
-"""The resolver: turns a description and the options into experiments, their promises and the reasons for refusals.
+"""Turns a run's options into its experiments, the promises that judge them, and the reasons why some cannot run.
 
 It works in two steps, so that a mistake shows before any server is touched. `choose` needs only the description, which
-is a platform file or else the installed platform. `on` adds what only the platform itself knows.
+is a platform file (`parts`) or else the installed platform. `on` adds what only the open platform (`target`) knows.
 """
 
 from __future__ import annotations
@@ -43,18 +43,18 @@ class Resolved:
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
     if watched := watched_maintenance.chosen(options, parts and file_choice.usable(parts)):
-        return Resolved([watched]) if parts is None else _by_file([watched], parts)
+        return Resolved([watched]) if parts is None else _checked_against_file([watched], parts)
     if parts is None:
         resolved = Resolved(experiment.chosen(options, complain))
     else:
-        resolved = _by_file(file_choice.experiments(parts, options, complain), parts)
+        resolved = _checked_against_file(file_choice.experiments(parts, options, complain), parts)
     refusals.check_block(resolved.possible, parts)
     return resolved
 
 
 def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
     """Return the choice with one experiment for each server where its name asks for that."""
-    return _by_file(single_points.for_servers(chosen, target), target.parts)
+    return _checked_against_file(single_points.for_servers(chosen, target), target.parts)
 
 
 def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
@@ -64,7 +64,7 @@ def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
         return Resolved(chosen, refused, watched_maintenance.promised(chosen[0], target))
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
-    described = _by_file(chosen, target.parts).possible
+    described = _checked_against_file(chosen, target.parts).possible
     return Resolved(chosen, refused, for_platform.promised(described, Description(target.parts.content), target.copies))
 
 
@@ -74,7 +74,10 @@ def offered(parts: Parts | None = None, target: FileTarget | None = None, compla
     if parts is None:
         return Resolved(installed)
     own, platform = file_choice.catalogue(parts), target or refusals.UnopenedCluster(parts)
-    made, others = _by_file(own.values(), parts).experiments, [each for each in installed if each.name not in own]
+    made, others = (
+        _checked_against_file(own.values(), parts).experiments,
+        [each for each in installed if each.name not in own],
+    )
     refused = _reasons(made, lambda each: refusals.on(each, platform)) | _reasons(others, refusals.why_not_shared)
     return Resolved([*made, *others], refused)
 
@@ -84,7 +87,7 @@ def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow
 
     `allow_options` complete the `chaosblink allow` command in a reason.
     """
-    described = _by_file(chosen, target.parts).possible
+    described = _checked_against_file(chosen, target.parts).possible
     refused = _reasons(described, lambda each: refusals.on(each, target))
     if refused and (options.needs_all or len(refused) == len(described)):
         name, why = next(iter(refused.items()))
@@ -95,7 +98,7 @@ def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
     """Return the refusals that the kind of place decides, so that no platform is started in vain."""
     place = Target()
     place.kind = kind
-    return _reasons(chosen, lambda each: refusals.of_place(each, place))
+    return _reasons(chosen, lambda each: refusals.place_refusal(each, place))
 
 
 def count_offered(target: Target, chosen: list[Experiment]) -> int:
@@ -105,11 +108,11 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
         return len(names)
     if not isinstance(target, FileTarget):
         return len(names.union(kinds.files_in(EXPERIMENTS)))
-    possible = _by_file(file_choice.catalogue(target.parts).values(), target.parts).possible
+    possible = _checked_against_file(file_choice.catalogue(target.parts).values(), target.parts).possible
     return len(names.union(each.name for each in possible))
 
 
-def _by_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
+def _checked_against_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
     """Note in each experiment what the file lacks, because a target gets only the file's usable entries."""
     noted = [replace(each, file_lacks=refusals.lacking(each, parts)) for each in chosen]
     return Resolved(noted, _reasons(noted, lambda each: each.file_lacks))

@@ -1,4 +1,7 @@
-"""Says which set of a store a seed hits, and draws seeds with which even a short run hits the first set."""
+"""Says which replica set a round hits, and draws the seed of a new run.
+
+A store may be split into three independent replica sets. The seed decides at which set an experiment's rounds begin.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,9 @@ from chaosblink.system.locations import EXPERIMENTS
 
 SETS = 3
 SEEDS = 10**6
+"""Seeds are below this number, so that they are easy to type."""
 MOST_STEERED = 6
-"""The most experiments that a new seed steers. Each of them rules out two thirds of the seeds."""
+"""The most experiments that a new seed must start at set 1. Each of them rules out two thirds of the seeds."""
 
 
 def set_of(seed: int | None, experiment: str, number: int) -> int:

@@ -1,4 +1,8 @@
-"""The experiments that take servers away from a platform file: any one of an entry, each in turn, or several together.
+"""Makes the experiments that look for single points of failure among the servers of a platform file.
+
+Each takes servers away for a while: any one of an entry, a named one, each in turn, a group, or all on a leader's
+machine. It has no file, and is named SUBJECT-SUFFIX, as in `queue-kill`: the subject says which servers, and the suffix
+which fault. The steps are in `chaosblink.runs.taking_away`.
 
 Their component is `servers`, the whole platform. So every store is measured, and all must be redundant afterwards.
 """
@@ -40,7 +44,7 @@ DESCRIPTION = (
 
 @dataclass(frozen=True, slots=True)
 class SinglePointExperiment(Experiment):
-    """An experiment that takes servers away."""
+    """An experiment that tests whether some servers are a single point of failure."""
 
     refused: str = ""
     """Why its victims do not allow its fault."""
@@ -50,14 +54,13 @@ class SinglePointExperiment(Experiment):
     """Its place in a run that takes several servers away in turn: `server 2 of 5`."""
 
 
-def _ways(together: bool = False) -> dict[str, str]:
-    """Return the faults that take a server away, or several `together`, by the end of their experiments' names."""
-    able = {
-        name: each
-        for name, each in recording_traits.of_engine().items()
-        if each.done and not (together and each.splits)
+def _faults_by_suffix(together: bool = False) -> dict[str, str]:
+    """Return the faults that can take a server away, or several `together`, by the suffix of their experiments."""
+    return {
+        traits.way or fault: fault
+        for fault, traits in recording_traits.of_engine().items()
+        if traits.done and not (together and traits.splits)
     }
-    return {each.way or name: name for name, each in able.items()}
 
 
 def experiments(parts: Parts) -> dict[str, Experiment]:
@@ -69,28 +72,33 @@ def _of_file(parts: Parts) -> Iterator[Experiment]:
     place = "node" if parts.in_cluster else "machine"
     for kind in filter(is_other, parts):
         name = kind.removeprefix(PREFIX)
-        yield from (_made(parts, name, way, f"a server of {name}", victim=f"{kind}/any") for way in _ways())
-    for way in _ways(together=True):
+        yield from (
+            _experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
+            for suffix in _faults_by_suffix()
+        )
+    for suffix in _faults_by_suffix(together=True):
         for group in parts.content.get(GROUPS, {}):
-            yield _made(parts, group, way, f"the group {group}", group=group)
+            yield _experiment(parts, group, suffix, f"the group {group}", group=group)
         for store in (components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading):
             name, leader = f"{store.name}-{store.leading}-{place}", f"{store.name}/{store.leading}"
-            whom = f"everything on the {place} of the {store.title} {store.leading}"
-            yield replace(_made(parts, name, way, whom, victim=leader, whole_machine=True), only_if_named=True)
-        yield replace(_made(parts, EACH, way, "each server in turn"), only_if_named=True, rounds=1)
+            in_words = f"everything on the {place} of the {store.title} {store.leading}"
+            yield replace(
+                _experiment(parts, name, suffix, in_words, victim=leader, whole_machine=True), only_if_named=True
+            )
+        yield replace(_experiment(parts, EACH, suffix, "each server in turn"), only_if_named=True, rounds=1)
 
 
 def of_one_server(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
-    subject, way = _split(name)
-    if not subject.startswith(f"{ONE}-") or way not in _ways(together=True) or parts.managed:
+    subject, suffix = split_name(name)
+    if not subject.startswith(f"{ONE}-") or suffix not in _faults_by_suffix(together=True) or parts.managed:
         return None
-    return _made(parts, subject, way, subject.removeprefix(f"{ONE}-"))
+    return _experiment(parts, subject, suffix, subject.removeprefix(f"{ONE}-"))
 
 
 def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> list[Experiment]:
     """Return the experiments with each placeholder expanded, and with their victims looked up on the platform."""
-    filled = {one.name: one for each in chosen for one in _filled(each, target)}
+    filled = {one.name: one for each in chosen for one in _expanded(each, target)}
     return [
         _with_victims(each, target) if isinstance(each, SinglePointExperiment) else each for each in filled.values()
     ]
@@ -103,27 +111,28 @@ def numbered(ordered: list[Experiment]) -> list[Experiment]:
     return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
 
 
-def _split(name: str) -> tuple[str, str]:
-    """Return the subject and the way in an experiment's name; the way is empty if it has none."""
-    way = next((each for each in _ways() if name.endswith(f"-{each}")), "")
-    return name.removesuffix(f"-{way}"), way
+def split_name(name: str) -> tuple[str, str]:
+    """Return the subject and the suffix in an experiment's name; the suffix is empty if it has none."""
+    suffix = next((each for each in _faults_by_suffix() if name.endswith(f"-{each}")), "")
+    return name.removesuffix(f"-{suffix}"), suffix
 
 
-def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:
+def _expanded(chosen: Experiment, target: FileTarget) -> list[Experiment]:
+    """Return the experiments for a placeholder: one for each server, or for the one that it names."""
     if not isinstance(chosen, SinglePointExperiment) or {"victim", "group"} & _arguments(chosen).keys():
         return [chosen]
-    subject, way = _split(chosen.name)
-    every: dict[str, Experiment] = {}
+    subject, suffix = split_name(chosen.name)
+    by_name: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
         victim = server_groups.selector_of([each for each in target.instances() if each.name == name])
-        made = _made(target.parts, f"{ONE}-{name}", way, name, victim=victim)
-        every[made.name] = replace(made, rounds=1)
+        made = _experiment(target.parts, f"{ONE}-{name}", suffix, name, victim=victim)
+        by_name[made.name] = replace(made, rounds=1)
     if subject == EACH:
-        return list(every.values())
-    if chosen.name not in every:
-        hint = did_you_mean(chosen.name, every) or f"; there are {', '.join(every)}"
+        return list(by_name.values())
+    if chosen.name not in by_name:
+        hint = did_you_mean(chosen.name, by_name) or f"; there are {', '.join(by_name)}"
         raise PlatformError(f"{chosen.name} names no server of the platform file{hint}")
-    return [every[chosen.name]]
+    return [by_name[chosen.name]]
 
 
 def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
@@ -135,8 +144,10 @@ def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experime
     else:
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
-    basic = recording_traits.of(arguments["fault"]).builds_on
-    reasons = [refusal(target, each.name, one) for each in victims for one in basic if isinstance(target, HostsTarget)]
+    basic_faults = recording_traits.of(arguments["fault"]).builds_on
+    reasons = [
+        refusal(target, each.name, one) for each in victims for one in basic_faults if isinstance(target, HostsTarget)
+    ]
     why = next(filter(None, reasons), "")
     patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too
     content = chosen.content | {"tags": list(tags)}
@@ -154,43 +165,66 @@ def _candidates(arguments: dict[str, Any], target: FileTarget) -> list[Instance]
 
 
 def _arguments(chosen: Experiment) -> dict[str, Any]:
+    """Return the arguments of the first step, which takes the servers away."""
     return dict(chosen.content["method"][0]["provider"]["arguments"])
 
 
-def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Experiment:
-    name = f"{subject.replace('.', '-')}-{way}"  # with a dot, it would be taken for a file
-    fault, description = _ways()[way], Description(parts.content)
-    traits = recording_traits.of(fault)
-    settings = [description.settings(each, name) for each in description.components or [SERVERS]]
-    of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
-    back_within = max(*(each.back_within for each in settings), *of_paths, 0)
-    redundant_within = max(each.redundant_within for each in settings)
-    away_s = settings[0].hold_for or max(AWAY_S, back_within // 2)  # `describe` doubles a failure detector's timeout
-    longest_s = max(away_s, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
-    ttl = settings[0].ttl or min(longest_s, methods.LONGEST_TTL_S)
-    event, own = f"{whom} is {traits.done}", {"back_within": back_within, "redundant_within": redundant_within}
+def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victims: Any) -> Experiment:
+    """Make one experiment. `victims` are the arguments of `take_away`, and `in_words` names them in the title."""
+    name = f"{subject.replace('.', '-')}-{suffix}"  # with a dot, it would be taken for a file
+    fault = _faults_by_suffix()[suffix]
+    traits, times = recording_traits.of(fault), _times(parts, name)
+    event = f"{in_words} is {traits.done}"
+    bounds = {"back_within": times.back_within, "redundant_within": times.redundant_within}
     content: dict[str, Any] = {
         "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],
         "description": DESCRIPTION,
         "tags": [SERVERS, TAKEN_AWAY, "every-store", methods.HELD],
-        "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **own}],
+        "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **bounds}],
         "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
         "method": [
-            _step("action", f"take away {whom}", "take_away", fault=fault, ttl=ttl, **victims),
-            _step("probe", "a delayed effect has time to show", "stays_away", seconds=away_s),
+            _step("action", f"take away {in_words}", "take_away", fault=fault, ttl=times.ttl, **victims),
+            _step("probe", "a delayed effect has time to show", "stays_away", seconds=times.away),
             _step("probe", "the clients are served, or the bound has passed", "clients_are_served", probes.__name__),
-            _step("probe", "the victims are still away", "still_away", planned_s=away_s),
+            _step("probe", "the victims are still away", "still_away", planned_s=times.away),
         ],
     }
-    content = methods.completed(content, description)
+    content = methods.completed(content, Description(parts.content))
     steady = content["steady-state-hypothesis"]
     steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
     content["method"][-1]["name"] = "every server is in service again"
-    extension(content).update(event=event, round_takes_s=away_s + 2 * back_within + redundant_within)
+    extension(content).update(event=event, round_takes_s=times.away + 2 * times.back_within + times.redundant_within)
     parsed = experiment.parsed(Path(name), content)
-    made = SinglePointExperiment(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
-    made = replace(made, only_if_named=traits.on_request)
-    return replace(made, called=name, faults=frozenset([fault]), set_number=1, back_within_s=back_within)
+    return replace(
+        SinglePointExperiment(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
+        only_if_named=traits.on_request,
+        called=name,
+        faults=frozenset([fault]),
+        set_number=1,
+        back_within_s=times.back_within,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class _Times:
+    """The bounds of one experiment, how long its servers stay away, and its fault's time to live; in seconds."""
+
+    back_within: int
+    redundant_within: int
+    away: int
+    ttl: float
+
+
+def _times(parts: Parts, name: str) -> _Times:
+    """Derive an experiment's times from the file's longest bounds, because a lost server may affect any client."""
+    description = Description(parts.content)
+    settings = [description.settings(each, name) for each in description.components or [SERVERS]]
+    of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
+    back_within = max(*(each.back_within for each in settings), *of_paths, 0)
+    away = settings[0].hold_for or max(AWAY_S, back_within // 2)  # `describe` doubles a failure detector's timeout
+    longest = max(away, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
+    ttl = settings[0].ttl or min(longest, methods.LONGEST_TTL_S)
+    return _Times(back_within, max(each.redundant_within for each in settings), away, ttl)
 
 
 def _step(

@@ -1,11 +1,15 @@
-"""Draws a storm from a seed: waves of two faults at a time, or of one if there is only one store."""
+"""Draws a storm from a seed: waves of two random faults in different stores, or of one if there is only one store.
+
+Each fault offers storms one or more cards: the arguments with which it may be drawn, and the stores that it suits.
+`chaosblink.runs.storm` injects the waves.
+"""
 
 from __future__ import annotations
 
 import random
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaosblink import components, faults
 from chaosblink.clients import stores, workload
@@ -20,6 +24,7 @@ WAVE_S = 30
 HELD_S = (6, 14)
 """Shortest and longest time for which a wave's faults last: some end during a failover, others after it."""
 LONGEST_S = 1800
+"""Seconds of the longest storm."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +85,7 @@ def victims_of(target: Target) -> Victims:
 
 
 def patient_paths(spec: Spec) -> list[PathSpec]:
-    """Return the patient writers of every store, because a wave may hit any. Only they try a replaced leader."""
+    """Return every store's writers without a timeout, because a wave may hit any. Only they try a replaced leader."""
     one_path_each = {store_of(path.path): path for path in workload.every_stores_paths(spec)}
     return [patient for path in one_path_each.values() for patient in workload.patient_paths(spec, [path])]
 
@@ -92,26 +97,34 @@ def left_out(target: Target) -> dict[str, str]:
     return {name: why for name, why in reasons.items() if why}
 
 
+class _Candidate(NamedTuple):
+    """A card of the deck: a fault, its arguments, and the stores of this platform that it can hit."""
+
+    fault: str
+    arguments: dict[str, Any]
+    stores: list[str]
+
+
 def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
     """Return the waves of a storm; a longer storm with the same seed begins with the same waves.
 
     Faults are dealt like cards, so that every kind occurs before any is repeated. Without `victims`, every installed
-    store is hit.
+    store is hit. The faults in `without` are left out.
     """
     victims = victims_among(stores.names()) if victims is None else victims
-    chance, waves = random.Random(seed), []
-    kinds = [(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
-    kinds = [kind for kind in kinds if kind[0] not in without and kind[2]]
-    deck = chance.sample(kinds, len(kinds))
+    generator, waves = random.Random(seed), []
+    cards = [_Candidate(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
+    cards = [card for card in cards if card.fault not in without and card.stores]
+    deck = generator.sample(cards, len(cards))
     for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):
-        deck += chance.sample(kinds, len(kinds))
+        deck += generator.sample(cards, len(cards))
         drawn: dict[str, Drawn] = {}
         for _ in range(min(2, len(victims))):
-            name, arguments, possible = kind = next(kind for kind in deck if set(kind[2]) - set(drawn))
-            deck.remove(kind)
-            store = chance.choice([store for store in possible if store not in drawn])
-            drawn[store] = Drawn(name, chance.choice(victims[store]), arguments)
-        waves.append(Wave(number, list(drawn.values()), chance.randint(*HELD_S), chance.randrange(2**31)))
+            card = next(each for each in deck if set(each.stores) - set(drawn))
+            deck.remove(card)
+            store = generator.choice([store for store in card.stores if store not in drawn])
+            drawn[store] = Drawn(card.fault, generator.choice(victims[store]), card.arguments)
+        waves.append(Wave(number, list(drawn.values()), generator.randint(*HELD_S), generator.randrange(2**31)))
     return waves
 
 

@@ -1,0 +1,88 @@
+"""Decides where a value in an experiment's file is text, although YAML would read a switch or a number.
+
+A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with `Written`
+values, which keep both the text and what YAML makes of it. `settled` then chooses one of the two for each value.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Any
+
+from chaosblink.injection import arguments
+from chaosblink.system import scalars
+from chaosblink.system.scalars import Written
+
+TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "pattern", "path", "url", "headers", "key")
+"""Keys of an experiment whose values are taken as written."""
+OPTIONAL = ("arguments", "controls", "headers", "pauses", "secrets")
+"""Keys of a step that count as absent if there is nothing below them."""
+
+
+def settled(content: dict[str, Any]) -> dict[str, Any]:
+    """Return an experiment without `Written` values: each is text where text is wanted, else what YAML makes of it.
+
+    Commands, URLs, headers, secrets and this product's functions get the text, also through `${name}`.
+    """
+    settings = content.get("configuration", {})
+    texts = {
+        name: str(value) for name, value in settings.items() if isinstance(value, Written) and value.meaning is not None
+    }
+    steps = {key: value for key, value in content.items() if key not in ("configuration", "secrets")}
+    result: dict[str, Any] = _converted(steps, texts)
+    if "configuration" in content:
+        result["configuration"] = {str(name): _setting(value, texts) for name, value in settings.items()}
+    if "secrets" in content:
+        result["secrets"] = scalars.as_written(content["secrets"])
+    return result
+
+
+def _setting(value: Any, texts: dict[str, str]) -> Any:
+    """Convert an entry of `configuration`. One with a `type` says where the toolkit finds the value."""
+    if isinstance(value, dict) and "type" in value:
+        return _converted(_with_text_default(value), texts)
+    return scalars.meant(value)
+
+
+def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data: bool = False) -> Any:
+    """Convert a part of an experiment. `texts` are the settings as they were typed, for each `${name}` within a text.
+
+    With `as_text`, values stay as written. With `is_data`, the node is a step's arguments, whose keys mean nothing to
+    the toolkit.
+    """
+    if isinstance(node, list):
+        return [_converted(each, texts, as_text, is_data) for each in node]
+    if isinstance(node, dict) and (as_text or is_data):
+        return {str(key): _converted(inner, texts, as_text, is_data) for key, inner in node.items()}
+    if isinstance(node, dict):
+        takes_text = node.get("type") == "process" or str(node.get("module")).startswith(arguments.OURS)
+        text_keys = (*TEXTS, "arguments") if takes_text else TEXTS
+        return {
+            str(key): _converted(inner, texts, as_text=key in text_keys, is_data=key == "arguments")
+            for key, inner in node.items()
+            if key not in OPTIONAL or scalars.meant(inner) is not None
+        }
+    if isinstance(node, Written):
+        if as_text:
+            return scalars.as_written(node)
+        return node.meaning if is_data else _decimal(node)
+    if isinstance(node, str) and (as_text or not re.fullmatch(r"\$\{\w+\}", node)):  # alone, it keeps its type
+        return re.sub(r"\$\$|\$\{(\w+)\}", lambda match: texts.get(match[1], match[0]), node)
+    return node
+
+
+def _with_text_default(entry: dict[str, Any]) -> dict[str, Any]:
+    """Keep the default of a setting from the environment as text if a number would lose a digit, as 1.10 does."""
+    default = entry.get("default")
+    loses = isinstance(default, Written) and type(default.meaning) in (int, float) and str(default.meaning) != default
+    return entry | {"default": str(default)} if loses else entry
+
+
+def _decimal(value: Written) -> Any:
+    """Return the value as YAML reads it, except that 010 is ten and 12:30 stays text."""
+    if isinstance(value.meaning, bool) or not isinstance(value.meaning, int | float):
+        return value.meaning
+    with suppress(ValueError):
+        return scalars.number(value)
+    return str(value) if ":" in value else value.meaning
