@@ -42,7 +42,9 @@ async def run(spec: Spec) -> None:
         (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix, most_open)
         for path, most_open in (budget.fitted(spec, each) for each in spec.paths)
     ]
-    chores = [asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _tell(recorder), follows)]
+    chores = [
+        asyncio.create_task(job) for job in (watch(stopping), watchdog(recorder), _print_status(recorder), follows)
+    ]
     # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.
     begin = time.monotonic_ns() + _HEAD_START_NS
     spread = 10_000_000 // max(1, len(probers))
@@ -55,7 +57,7 @@ async def run(spec: Spec) -> None:
     for chore in chores:
         chore.cancel()
     recorder.flush()
-    _say(recorder.status())
+    _print(recorder.status())
 
 
 async def _flush(recorder: Recorder) -> None:
@@ -64,13 +66,13 @@ async def _flush(recorder: Recorder) -> None:
         recorder.flush()
 
 
-async def _tell(recorder: Recorder) -> None:
+async def _print_status(recorder: Recorder) -> None:
     while True:
-        _say(recorder.status())
+        _print(recorder.status())
         await asyncio.sleep(1)
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     try:
         print(line, flush=True)
     except BrokenPipeError:

@@ -13,7 +13,7 @@ LOOK_EVERY_S = 0.2
 
 
 def read_book(path: Path) -> list[Instance]:
-    """The instances of an address book; OSError or ValueError when it cannot be read."""
+    """Return the instances of an address book; OSError or ValueError when it cannot be read."""
     return [Instance(**item) for item in json.loads(path.read_text(encoding="utf-8"))]
 
 
@@ -29,11 +29,11 @@ def update_instances(known: list[Instance], now: list[Instance]) -> None:
 
 def current(known: list[Instance], component: str) -> list[Instance]:
     """Return a component's current instances: the first of each name."""
-    found: dict[str, Instance] = {}
+    by_name: dict[str, Instance] = {}
     for each in known:
         if each.component == component:
-            found.setdefault(each.name, each)
-    return list(found.values())
+            by_name.setdefault(each.name, each)
+    return list(by_name.values())
 
 
 async def follow(book: str, update: Callable[[list[Instance]], None]) -> None:

@@ -30,7 +30,9 @@ from chaosblink.recording.files import APPLICATIONS
 from chaosblink.system.child_process import watch
 
 EVERY_S = 0.25
+"""Seconds between two writes."""
 LONGEST_PAUSE_S = 1.0
+"""Seconds of the longest back-off after errors."""
 
 
 def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
@@ -65,13 +67,14 @@ def work(
         number += 1
         start = waiting[name] = time.monotonic_ns()
         try:
-            done = write()
+            result = write()
             reason, failed = "", 0
         except Exception as error:  # an application would get any of these; the message may quote values
-            done, reason, failed = None, type(error).__name__, failed + 1
+            result, reason, failed = None, type(error).__name__, failed + 1
         del waiting[name]
         outcome: Outcome = "fail" if reason else "ok"
-        end, (server, stored) = time.monotonic_ns(), done if isinstance(done, Acknowledged) else ("", "")
+        end = time.monotonic_ns()
+        server, stored = result if isinstance(result, Acknowledged) else ("", "")
         record(Operation(name, "write", stored or f"{name}-{number}", start, start, end, outcome, reason, server))
 
 

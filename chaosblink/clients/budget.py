@@ -1,4 +1,8 @@
-"""Divides a store's budget of connections among our clients."""
+"""Keeps our clients within a store's `connection_budget`, so that they do not use up the server's connections.
+
+A few clients need a fixed number. The pool of the persistent path gets at most a quarter of the rest, and the paths
+that open a connection for each operation share what remains.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +34,8 @@ def fitted(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
         return replace(path, connections=pool), 0
     if components.KNOWN[store.partition("-")[0]].entry.counts_connections:
         return path, 0
-    alike = [each for each in spec.paths if store_of(each.path) == store]
-    left = budget - FIXED - pool - sum(each.connections for each in alike if each.patient)
-    return path, max(1, left // sum(not each.patient and kind_of(each.path) != "persistent" for each in alike))
+    same_store = [each for each in spec.paths if store_of(each.path) == store]
+    remaining = budget - FIXED - pool - sum(each.connections for each in same_store if each.patient)
+    return path, max(
+        1, remaining // sum(not each.patient and kind_of(each.path) != "persistent" for each in same_store)
+    )

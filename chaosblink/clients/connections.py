@@ -67,6 +67,7 @@ class Path(Protocol):
 
 
 UNTRUSTED = "certificate-not-trusted"
+"""The reason of an operation whose client did not trust the server's certificate."""
 
 
 def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) -> tuple[Outcome, str]:
@@ -120,21 +121,21 @@ class Kept(Generic[C]):
         A `full` pool opens all its connections and uses them in turn, even if one would be enough.
         """
         self._connect, self._full = connect, full
-        self._apart_s, self._failed, self._door = apart_s, False, asyncio.Lock()
+        self._apart_s, self._failed, self._connect_lock = apart_s, False, asyncio.Lock()
         self._idle: list[C] = []
         self._free = limit
-        self._line: list[asyncio.Future[None]] = []
+        self._waiters: list[asyncio.Future[None]] = []
 
     async def take(self) -> C:
         """Return a connection for one operation; the caller then calls `give`, or `drop` if it broke."""
         while not self._idle and not self._free:
             turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._line.append(turn)
+            self._waiters.append(turn)
             try:
                 await turn
             except asyncio.CancelledError:
                 if turn.done() and not turn.cancelled():
-                    self._next()
+                    self._wake_newest()
                 raise
         if self._idle and not (self._full and self._free):
             return self._idle.pop(0 if self._full else -1)
@@ -154,12 +155,12 @@ class Kept(Generic[C]):
     def give(self, connection: C) -> None:
         """Put a working connection back into the pool."""
         self._idle.append(connection)
-        self._next()
+        self._wake_newest()
 
     def drop(self) -> None:
         """Make room for a new connection in place of a broken one (which the caller closes)."""
         self._free += 1
-        self._next()
+        self._wake_newest()
 
     def idle(self) -> list[C]:
         """Remove and return all idle connections, so that the caller can close them."""
@@ -174,7 +175,7 @@ class Kept(Generic[C]):
             self.give(connecting.result())
 
     async def _try_to_connect(self) -> C:
-        async with self._door:
+        async with self._connect_lock:
             if self._failed and self._apart_s:
                 await asyncio.sleep(self._apart_s * random.uniform(0.5, 1.5))
         try:
@@ -185,9 +186,9 @@ class Kept(Generic[C]):
         self._failed = False
         return connection
 
-    def _next(self) -> None:
-        while self._line:
-            turn = self._line.pop()
+    def _wake_newest(self) -> None:
+        while self._waiters:
+            turn = self._waiters.pop()
             if not turn.done():
                 turn.set_result(None)
                 return

@@ -1,4 +1,7 @@
-"""What a target adds to a round. A target offers its own subclass through the method `extras`."""
+"""The hooks through which a platform (a `Target`) adds its own clients, preparations and evidence to each round.
+
+A plug-in subclasses `Extras`, and returns it from its target's method `extras`. The defaults add nothing.
+"""
 
 from __future__ import annotations
 

@@ -38,9 +38,9 @@ def alone(target: Target, *options: str) -> list[str]:
 
 def against(target: Target) -> list[str]:
     """Return the options that name the suite's locustfile and the identity server."""
-    found = target.services()[workload.logins(target).component]
-    place = authority(found.address.partition(",")[0], found.port)
-    return ["-f", str(SCRIPT), "--host", f"{'https' if found.ca_file else 'http'}://{place}"]
+    service = target.services()[workload.logins(target).component]
+    place = authority(service.address.partition(",")[0], service.port)
+    return ["-f", str(SCRIPT), "--host", f"{'https' if service.ca_file else 'http'}://{place}"]
 
 
 def headless(

@@ -1,4 +1,7 @@
-"""Finds the client of each path: a store's writer, or what the entry point `chaosblink.paths` names."""
+"""Finds the client of each path. A path is one way to use the platform, such as `etcd/fresh` or `login`.
+
+A store supplies its own writers. Any other path has a `PathKind`, which the entry point `chaosblink.paths` names.
+"""
 
 from __future__ import annotations
 
@@ -87,14 +90,14 @@ def kind(path: str) -> type[PathKind] | None:
 
 def logins_of(spec: Spec) -> Logins:
     """Return a platform's logins."""
-    found: Logins = plugins.load("paths", LOGIN_PATH)(spec)
-    return found
+    logins: Logins = plugins.load("paths", LOGIN_PATH)(spec)
+    return logins
 
 
 def path_of(spec: Spec, path: PathSpec) -> Path:
     """Return the client of a path; ValueError when its name is unknown or its route is missing."""
-    if found := kind(path.path):
-        return found.client(spec, path)
+    if path_kind := kind(path.path):
+        return path_kind.client(spec, path)
     if not stores.is_store(store_of(path.path)):
         raise ValueError(f"unknown path {path.path!r}")
     store = stores.of(spec, store_of(path.path))

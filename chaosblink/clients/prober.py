@@ -1,4 +1,8 @@
-"""Drives the paths and records their operations: in an open loop at a fixed rate, or patiently without timeouts."""
+"""Drives the clients, and records each of their operations in the history.
+
+A path is one kind of client of one store. `Prober` starts its operations at a fixed rate, each with a deadline.
+`PatientProber` waits for every answer. The watchdog records when this process itself was late.
+"""
 
 from __future__ import annotations
 

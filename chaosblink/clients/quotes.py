@@ -11,6 +11,7 @@ from urllib.parse import quote, quote_plus
 import aiohttp
 
 FIELDS = ("error", "error_description", "message", "detail")
+"""The keys of a JSON error that hold its reason."""
 LONGEST = 300
 """Characters of a quotation."""
 TOKEN = r"(?=[\w.~+=-]*\d)[\w.~+=-]{32,}"
@@ -28,9 +29,9 @@ def reason(body: bytes) -> str:
     return in_fields(content) if isinstance(content, dict) else ""
 
 
-def in_fields(told: Mapping[str, Any]) -> str:
+def in_fields(content: Mapping[str, Any]) -> str:
     """Return the fields in which OAuth and most APIs give their reason."""
-    return ": ".join(told[name] for name in FIELDS if told.get(name) and isinstance(told[name], str))
+    return ": ".join(content[name] for name in FIELDS if content.get(name) and isinstance(content[name], str))
 
 
 def safe(text: str, secrets: Iterable[str]) -> str:

@@ -1,4 +1,7 @@
-"""The specification of a client process: its paths, and the description of the platform."""
+"""The settings of a client process, which a round writes to a JSON file and the process reads at its start.
+
+They name the paths to drive, each of which is one kind of client of one store, and the platform's servers and services.
+"""
 
 from __future__ import annotations
 
@@ -54,15 +57,15 @@ class Route:
 
     @classmethod
     def find(cls, spec: Spec) -> Self | None:
-        """Return the route that the spec was told to use, or else the described one."""
+        """Return the route that `Spec.using` has set, or else the described one."""
         return cls(**spec.routes[cls.name]) if cls.name in spec.routes else cls.described(spec)
 
     @classmethod
     def of(cls, spec: Spec) -> Self:
         """Return the same; ValueError if there is none."""
-        if (found := cls.find(spec)) is None:
+        if (route := cls.find(spec)) is None:
             raise ValueError(f"a path needs a {cls.name} route")
-        return found
+        return route
 
 
 @dataclass(frozen=True, slots=True)

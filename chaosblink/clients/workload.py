@@ -1,4 +1,8 @@
-"""Chooses the paths of a round from a platform's description."""
+"""Chooses which clients run in a round, and how often.
+
+A path is one kind of client of one store, such as `etcd/fresh`. The store under fault is in focus, and gets all its
+paths at full rate. Every other store is a bystander with one slow writer. A patient path waits for every answer.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ LOGIN = BYSTANDER = 200
 EVERY_STORE = 100
 """The shortest interval in ms while a fault may hit any store."""
 DEADLINE, LOGIN_DEADLINE = 2000, 5000
+"""Milliseconds after which a bystander's write, and a login, time out."""
 PATIENT_PACE = {THROUGH_EDGE: (500, 2), DIRECT: (300, 3), PLAIN: (30, 3), CONFIRMED: (30, 3)}
 """The interval of each connection in ms, and the connections. The last two are as frequent as the timed ones."""
 LAST_ANSWER = 1000
@@ -101,10 +106,10 @@ def usable_paths() -> dict[str, int]:
 
 def allowed(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
     """Return the paths whose stores the platform has, as far as its accounts allow them."""
-    there = stores.written_to(spec)
+    present = stores.written_to(spec)
 
     def possible(path: PathSpec, store: str) -> bool:
-        return not stores.is_store(store) or (store in there and stores.of(spec, store).serves(path))
+        return not stores.is_store(store) or (store in present and stores.of(spec, store).serves(path))
 
     return [path for path in paths if possible(path, store_of(path.path))]
 

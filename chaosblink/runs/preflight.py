@@ -1,4 +1,9 @@
-"""Tries a platform file without a fault: every server must answer, and a test write must be safe and removable."""
+"""Tries a platform file without a fault. This is `chaosblink check`, and the first step of every run with a file.
+
+For each `kind` of server, which is an entry of the file, all servers must be healthy and agree with the file. A store
+must then take a test write that can be removed again, and an identity server a login. Each problem becomes one line
+with a remedy.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +22,8 @@ from chaosblink.clients import budget as clients_budget
 from chaosblink.clients import stores, workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import read_back
-from chaosblink.clients.https.own_path import LOGINS_APART_S, HttpPath
-from chaosblink.clients.paths import logins_of
+from chaosblink.clients.https.http_path import LOGINS_APART_S, HttpPath
+from chaosblink.clients.paths import Logins, logins_of
 from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
@@ -78,19 +83,19 @@ def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0)
 
     Credentials must last for `run_s` seconds.
     """
-    found: dict[str, Checked] = {}
+    results: dict[str, Checked] = {}
     for kind in sorted(target.parts, key=lambda kind: bool(components.KNOWN[kind].elected_by)):
-        if not found.get(components.KNOWN[kind].elected_by, Checked()).problems:  # it would repeat them
-            found[kind] = _servers(target, kind, run_s)
-    for kind, each in found.items():
+        if not results.get(components.KNOWN[kind].elected_by, Checked()).problems:  # it would repeat them
+            results[kind] = _check_servers(target, kind, run_s)
+    for kind, each in results.items():
         for line in _lines(kind, each):
             progress(line)
     for note in ledger.read(target.state):
         if not note.is_on(target):
             progress(f"warning: {scratch.elsewhere(note)}")
-    problems = [line for each in found.values() for line in each.problems]
-    refuse([*problems, *server_groups.unknown_names(target), *_application(target, progress)])
-    return found
+    problems = [line for each in results.values() for line in each.problems]
+    refuse([*problems, *server_groups.unknown_names(target), *_check_application(target, progress)])
+    return results
 
 
 def _lines(kind: str, checked: Checked) -> Iterator[str]:
@@ -108,11 +113,16 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
     yield from (f"warning: {warning}" for warning in checked.warnings)
 
 
-def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
+def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
+    """Check one kind of server. A later check runs only if the earlier ones found no problem."""
     instances = target.instances(kind)
     checked, servers = Checked(len(instances)), components.of(target, kind)
-    if in_cluster(target) and (bare := sorted({one.node for one in instances} - set(target.agent_addresses()))):
-        checked.problems.append(f"{kind}: no agent is ready on {', '.join(bare)}; run `chaosblink allow` again")
+    if in_cluster(target) and (
+        without_agent := sorted({one.node for one in instances} - set(target.agent_addresses()))
+    ):
+        checked.problems.append(
+            f"{kind}: no agent is ready on {', '.join(without_agent)}; run `chaosblink allow` again"
+        )
     try:
         if refused := agreement.unsupported(target, kind) or list(agreement.of_addresses(target, kind)):
             checked.problems += refused
@@ -122,26 +132,33 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
         spec = workload.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
         if problems := problems or list(_by_remedy(target, kind, troubles)):
             checked.problems += problems
-        elif kind == logins_of(spec).component:  # once each, because many wrong passwords could lock the users out
-            checked.logins = True
-            problems, checked.settings = logins_of(spec).try_all()
-            checked.problems += problems
-            checked.warnings += logins_of(spec).warnings(checked.settings)
+        elif kind == logins_of(spec).component:
+            _check_logins(logins_of(spec), checked)
         elif stores.kind(kind):
             leaders = (one for one in instances if servers.role(one) == servers.leading)
             [leader] = instances[:1] if servers.all_write else leaders
             if target.parts.managed:
                 only_leader(servers, leader)
             _remove_earlier(target, kind, checked)
-            _store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
-        checked.warnings += [] if checked.problems else doubts
+            _check_store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
+        if not checked.problems:
+            checked.warnings += doubts
         checked.warnings += target.advice.warnings(kind)
     except Exception as error:  # client libraries raise their own types
-        checked.problems.append(_line(target, kind, error))
+        checked.problems.append(_error_line(target, kind, error))
     return checked
 
 
+def _check_logins(logins: Logins, checked: Checked) -> None:
+    """Log each test user in only once, because many wrong passwords could lock the users out."""
+    checked.logins = True
+    problems, checked.settings = logins.try_all()
+    checked.problems += problems
+    checked.warnings += logins.warnings(checked.settings)
+
+
 def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:
+    """Remove the data that a killed run has left in this store."""
     earlier = [note for note in scratch.noted(target) if note.kind == kind]
     left = scratch.remove_noted(target, earlier, within=0)
     checked.warnings += [f"an earlier run has left {line}" for line in left]
@@ -149,7 +166,7 @@ def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:
     checked.removed += dict.fromkeys(scratch.described(note) for note in earlier if note not in still)
 
 
-def _store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
+def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
     """Check that writes are harmless to the store, and only then try one."""
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
@@ -173,6 +190,7 @@ def _store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, che
 
 
 def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> None:
+    """Wait until every follower has the leader's last write; PlatformError otherwise."""
     position = store.position(leader)
     for follower in (each for each in servers if each.name != leader.name):
         try:
@@ -192,7 +210,7 @@ def _by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[s
         yield f"{kind}: {first}{f', and {len(others)} more' if others else ''}; {step}"
 
 
-def _line(target: FileTarget, kind: str, error: Exception) -> str:
+def _error_line(target: FileTarget, kind: str, error: Exception) -> str:
     if isinstance(error, PlatformError):
         return str(error) if str(error).startswith(kind) else f"{kind}: {error}"
     text = one_line(error)
@@ -200,17 +218,17 @@ def _line(target: FileTarget, kind: str, error: Exception) -> str:
     return f"{kind}: {text}; {step}" if step else f"{kind}: {text}"
 
 
-def remedy(target: Target, kind: str, said: str) -> str:
+def remedy(target: Target, kind: str, error_text: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
     product, place = components.KNOWN[kind].advice(), target.advice
     for pattern, step in (*product.remedies.items(), *REMEDIES.items()):
-        if re.search(pattern, said, re.IGNORECASE):
+        if re.search(pattern, error_text, re.IGNORECASE):
             return step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
-    named = [each for each in target.instances(kind) if said.startswith(f"{each.name} ")]
+    named = [each for each in target.instances(kind) if error_text.startswith(f"{each.name} ")]
     servers = named or target.instances(kind)
-    if HANG_UP.search(said):
+    if HANG_UP.search(error_text):
         return place.if_it_hangs_up(servers) or product.if_it_hangs_up
-    if not SILENCE.search(said):
+    if not SILENCE.search(error_text):
         return ""
     addresses = [(each.address, each.port) for each in servers]
     if not named and (service := target.services()[kind]).address:
@@ -228,7 +246,7 @@ def _connects(address: str, port: int) -> bool:
     return True
 
 
-def _application(target: FileTarget, progress: Callable[[str], None]) -> list[str]:
+def _check_application(target: FileTarget, progress: Callable[[str], None]) -> list[str]:
     """Try each path and the locustfile; return a line for each that fails."""
     problems = []
     if target.parts.paths:
@@ -248,6 +266,7 @@ def _application(target: FileTarget, progress: Callable[[str], None]) -> list[st
 
 
 async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
+    """Send the request, and repeat it after a few answers with status 5xx."""
     for left in reversed(range(STALE_CONNECTIONS + 1)):
         try:
             return await asyncio.wait_for(client.operate(attempt), attempt.deadline_s)
@@ -260,6 +279,7 @@ async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
 
 
 async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
+    """Send one request of the user's application, and return what is wrong; empty if nothing is."""
     client = HttpPath(spec, path)
     for _ in range(2):  # one slow answer decides nothing
         attempt = Attempt("check", 0, 0, path.deadline_ms / 1000)

@@ -35,14 +35,14 @@ class Addresses(AbstractResolver):
     ) -> list[ResolveResult]:
         """Return the addresses for any name."""
         hosts = ",".join(next(self._turns))
-        found = [
+        results = [
             ResolveResult(hostname=host, host=address, port=own, family=family, proto=0, flags=socket.AI_NUMERICHOST)
             for each, own in entrances(hosts, port)
             for address in names.addresses(each)
         ]
-        if not found:
+        if not results:
             raise socket.gaierror(socket.EAI_NONAME, f"{hosts} has no address")
-        return found
+        return results
 
     async def close(self) -> None:
         """Do nothing: there is nothing to close."""

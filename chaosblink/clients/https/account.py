@@ -1,4 +1,4 @@
-"""What a path shows to the user's application: certificates, secrets that change, and the session of its login."""
+"""The credentials of one HTTP path of a user's application: certificates, rotating secrets, and its session."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ class Account:
     def __init__(self, service: Service) -> None:
         self._service = service
         self._files: dict[str, list[tuple[str, str, str]]] = json.loads(service.value(RENEWED, "{}"))
+        """By request: each header that comes from a file, as its name, the text before the secret, and that file."""
         self._latest: dict[str, str] = {}
         self.trust: ssl.SSLContext = tls_context(service.ca_file, service.files.get(CERTIFICATE, ""))
         self.secrets = set(service.value(SECRETS).splitlines())

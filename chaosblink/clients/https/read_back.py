@@ -1,4 +1,4 @@
-"""Asks the user's application for each write that it has acknowledged.
+"""Asks the user's application over HTTP for each write that it has acknowledged, to find the lost ones.
 
 An answer counts only if the application is shown to tell the truth, because a proxy may answer 404 for a server that
 is down, and a front page may answer 200 to anything. So before and after each pass over the ids, a new write must be
@@ -18,7 +18,8 @@ import tenacity
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Refused
-from chaosblink.clients.https.own_path import LONGEST_ANSWER, HttpPath, new_id
+from chaosblink.clients.https.http_path import HttpPath
+from chaosblink.clients.https.request import LONGEST_ANSWER, new_id
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, Operation, read_operations, store_of
 from chaosblink.platforms.file.path_keys import FINDS_OLD, GONE
@@ -51,10 +52,10 @@ class ReadBack:
     def __init__(self, client: HttpPath, path: PathSpec, patience_s: float) -> None:
         assert client.read_back
         self._client, self._request, self._deadline_s = client, client.read_back, path.deadline_ms / 1000
-        self._gone = [int(self._request.told["missing"])] if "missing" in self._request.told else GONE
+        self._gone = [int(self._request.settings["missing"])] if "missing" in self._request.settings else GONE
         self._notes = client.account.notes()
         self._answers: dict[str, str] = {}
-        self._patiently = tenacity.AsyncRetrying(
+        self._retrying = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
             wait=tenacity.wait_fixed(AGAIN_S),
@@ -63,11 +64,11 @@ class ReadBack:
 
     async def prove(self) -> None:
         """Raise Unreadable unless it finds a new write, and no write that was never made."""
-        written: str = await self._patiently.copy()(self._write)
+        written: str = await self._retrying.copy()(self._write)
         self._notes, never = self._client.account.notes(), new_id()
         self._notes[never] = self._notes.get(written, {})
-        await self._patiently.copy()(self._expect, written, True)
-        await self._patiently.copy()(self._expect, never, False)
+        await self._retrying.copy()(self._expect, written, True)
+        await self._retrying.copy()(self._expect, never, False)
 
     async def held(self, ids: list[str]) -> list[str]:
         """Return those of the ids that the application has; Unreadable if that is unclear for any."""
@@ -85,31 +86,31 @@ class ReadBack:
             await asyncio.sleep(LATE_S / 2)  # the pace of the passes
 
     async def unproven(self, writes: list[Operation], held: set[str]) -> dict[str, list[str]]:
-        """Return the missing writes that need not be lost, by the reason."""
-        found, missing = [op for op in writes if op.id in held], [op for op in writes if op.id not in held]
-        oldest, too_old = min(found, key=lambda op: op.end, default=None), []
-        if missing and self._request.told.get(FINDS_OLD) != "yes":
+        """Return the missing writes that need not be lost, by the reason: they are too old, or were answered oddly."""
+        stored, missing = [op for op in writes if op.id in held], [op for op in writes if op.id not in held]
+        oldest, too_old = min(stored, key=lambda op: op.end, default=None), []
+        if missing and self._request.settings.get(FINDS_OLD) != "yes":
             if oldest and await self._missing([oldest.id]):  # it has left the list while we were reading
                 oldest = None
             too_old = [op.id for op in missing if not oldest or op.start < oldest.end]
         words = {op.id: {*self._notes.get(op.id, {}).get("words", ())} for op in writes}
-        usual = set.intersection(*(words[op.id] for op in found)) if found else set()
+        usual = set.intersection(*(words[op.id] for op in stored)) if stored else set()
         unusual = [op.id for op in missing if not usual <= words[op.id] and op.id not in too_old]
         return {why: ids for why, ids in ((TOO_OLD, too_old), (OTHER_ANSWER, unusual)) if ids}
 
-    def example(self, identity: str) -> str:
+    def example(self, write_id: str) -> str:
         """Return a missing write's id, what the server called it, and the last answer to its `read_back`."""
-        values, secrets = self._notes.get(identity, {}).get("values", {}), self._client.account.secrets
+        values, secrets = self._notes.get(write_id, {}).get("values", {}), self._client.account.secrets
         given = [f"{key} was {quotes.safe(value.partition('?')[0], secrets)}" for key, value in values.items()]
-        return f"{identity}: {', '.join([*given, f'`{READ_BACK}` got {self._answers[identity]}'])}"
+        return f"{write_id}: {', '.join([*given, f'`{READ_BACK}` got {self._answers[write_id]}'])}"
 
     async def _missing(self, ids: list[str]) -> list[str]:
         waiting, missing = iter(ids), list[str]()
 
         async def ask() -> None:
-            for identity in waiting:
-                if not await self._patiently.copy()(self._has, identity):
-                    missing.append(identity)
+            for write_id in waiting:
+                if not await self._retrying.copy()(self._has, write_id):
+                    missing.append(write_id)
 
         try:
             async with asyncio.TaskGroup() as group:
@@ -129,41 +130,42 @@ class ReadBack:
             raise Unreadable(f"a new write got no answer ({type(error).__name__})") from None
         return attempt.id
 
-    async def _expect(self, identity: str, there: bool) -> None:
-        if await self._has(identity) == there:
+    async def _expect(self, write_id: str, is_stored: bool) -> None:
+        if await self._has(write_id) == is_stored:
             return
-        if there:
+        if is_stored:
             hint = 'its answer must show the field with "{id}"' if self._client.assigned else BY_SERVER
             raise Unreadable(
                 f"it does not find a write that was just acknowledged; check its url and `contains`; {hint}"
             )
         raise Unreadable("it finds an id that was never written; set `contains` to a text that only a stored write has")
 
-    async def _has(self, identity: str) -> bool:
-        values = self._notes.get(identity, {}).get("values", {})
+    async def _has(self, write_id: str) -> bool:
+        """Return whether the application has a write; Unreadable if its answer shows neither."""
+        values = self._notes.get(write_id, {}).get("values", {})
         if self._client.assigned and not values:
             raise Unreadable("the id that the server gave a write was not recorded")
         try:
             reply = await asyncio.wait_for(
-                self._client.ask(READ_BACK, Attempt(identity, 0, 0, 0), values), self._deadline_s
+                self._client.ask(READ_BACK, Attempt(write_id, 0, 0, 0), values), self._deadline_s
             )
         except Refused:
             raise Unreadable(self._client.last_refusal) from None
         except NO_ANSWER as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
         if reply.status in self._gone:
-            self._answers[identity] = self._client.wrong_status(self._request, reply)
+            self._answers[write_id] = self._client.wrong_status(self._request, reply)
             return False
         if reply.status != self._request.status:
             raise Unreadable(self._client.wrong_status(self._request, reply))
-        is_ours = not values or identity.encode() in reply.text.lower()  # a new leader assigns a lost write's id again
-        found = is_ours and replace(self._request, values=values).has_text(reply, identity)
-        if not found and len(reply.text) >= LONGEST_ANSWER:
+        is_ours = not values or write_id.encode() in reply.text.lower()  # a new leader assigns a lost write's id again
+        is_stored = is_ours and replace(self._request, values=values).has_text(reply, write_id)
+        if not is_stored and len(reply.text) >= LONGEST_ANSWER:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
-        if not found:
+        if not is_stored:
             lacking = "the text of `contains`" if is_ours else "that id"
-            self._answers[identity] = f"status {reply.status} and {len(reply.text)} bytes without {lacking}"
-        return found
+            self._answers[write_id] = f"status {reply.status} and {len(reply.text)} bytes without {lacking}"
+        return is_stored
 
 
 async def problem(client: HttpPath, path: PathSpec) -> str:
@@ -192,7 +194,7 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
         ids, why, unproven = [], f"{READ_BACK}: {error}", {}
     read = FinalRead(store, store.removeprefix(OWN_PATH), "active", time.monotonic_ns(), ids, not why, why)
     doubts = "; ".join(
-        f"{len(some)} of {len(acknowledged)} writes are missing (such as {reader.example(some[0])}), {but}"
-        for but, some in unproven.items()
+        f"{len(missing)} of {len(acknowledged)} writes are missing (such as {reader.example(missing[0])}), {reason}"
+        for reason, missing in unproven.items()
     )
-    return [replace(read, removed=[each for some in unproven.values() for each in some], removed_why=doubts)]
+    return [replace(read, removed=[each for missing in unproven.values() for each in missing], removed_why=doubts)]

@@ -42,19 +42,19 @@ def kind(component: str) -> type[Store] | None:
 
 def of(spec: Spec, store: str) -> Store:
     """Return a store by its name in the history; ValueError if there is none."""
-    if not (found := kind(store.partition("-")[0])):
+    if not (store_class := kind(store.partition("-")[0])):
         raise ValueError(f"unknown store {store!r}")
-    return found(spec, store)
+    return store_class(spec, store)
 
 
 def written_to(spec: Spec) -> list[str]:
     """Return the names of all stores that a platform has; each set is one."""
-    found: list[str] = []
+    stores: list[str] = []
     for name in (name for name in spec.services or spec.routes if spec.of(name)):
         if store := kind(name):
             sets = sorted({each.ordinal + 1 for each in spec.of(name)})
-            found += [f"{name}-{number}" for number in sets] if store.server.has_sets else [name]
-    return found
+            stores += [f"{name}-{number}" for number in sets] if store.server.has_sets else [name]
+    return stores
 
 
 @contextmanager

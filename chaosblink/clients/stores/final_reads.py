@@ -1,4 +1,7 @@
-"""After recovery, read what each server really stores, directly from every server."""
+"""Makes a round's final reads: after recovery, asks every server directly which of the written ids it holds.
+
+A follower is read only once it has caught up with its leader, so that lag does not look like loss.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +36,8 @@ def stores(spec: Spec) -> list[str]:
 
 
 def _reader_of(name: str) -> Callable[[Spec, str], Reader] | None:
-    if found := paths.kind(name):
-        return found.reader
+    if path_kind := paths.kind(name):
+        return path_kind.reader
     return store_named if is_store(name) else None
 
 
@@ -45,9 +48,9 @@ def read_all(spec: Spec) -> list[FinalRead]:
     """
     names = stores(spec)
     with ThreadPoolExecutor(len(names) or 1) as pool:
-        found = [read for reads in pool.map(lambda store: _read_store(spec, store), names) for read in reads]
+        of_stores = [read for reads in pool.map(lambda store: _read_store(spec, store), names) for read in reads]
     kinds = [(path, paths.kind(path.path)) for path in spec.paths]
-    return found + [read for path, kind in kinds if kind for read in kind.final_reads(spec, path)]
+    return of_stores + [read for path, kind in kinds if kind for read in kind.final_reads(spec, path)]
 
 
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
@@ -63,13 +66,13 @@ def _read_store(spec: Spec, store: str) -> list[FinalRead]:
 
 def _read_once(spec: Spec, store: str, patient_until: float) -> list[FinalRead]:
     name = store.partition("-")[0]
-    kind, reader = components.KNOWN[name], (_reader_of(store) or store_named)(spec, store)
+    server_type, reader = components.KNOWN[name], (_reader_of(store) or store_named)(spec, store)
     members = [one for one in spec.of(name) if name == store or f"{name}-{one.ordinal + 1}" == store]
     roles: dict[Instance, str] = {}
 
     def undisputed() -> bool:
-        roles.update({one: asking.answer(kind, one, spec.known, ROLE_WITHIN_S).role for one in members})
-        return not kind.leading or [*roles.values()].count(kind.leading) < 2
+        roles.update({one: asking.answer(server_type, one, spec.known, ROLE_WITHIN_S).role for one in members})
+        return not server_type.leading or [*roles.values()].count(server_type.leading) < 2
 
     if not undisputed():
         with suppress(Timeout):
@@ -79,16 +82,17 @@ def _read_once(spec: Spec, store: str, patient_until: float) -> list[FinalRead]:
 
 def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list[FinalRead]:
     """Read a store on servers whose roles are known; never raises, as `read_all`."""
-    kind, members = components.KNOWN[store.partition("-")[0]], list(roles)
-    writing = "active" if kind.all_write else kind.leading
+    server_type, members = components.KNOWN[store.partition("-")[0]], list(roles)
+    writing_role = "active" if server_type.all_write else server_type.leading
     try:
-        positions = [reader.position(one) for one in members if roles[one] and roles[one] == writing]
+        positions = [reader.position(one) for one in members if roles[one] and roles[one] == writing_role]
     except Exception as error:  # client libraries raise their own types
         return [failed_read(store, one, roles[one], f"its leader: {type(error).__name__}: {error}") for one in members]
     return [_read(store, one, roles[one], reader, positions) for one in members]
 
 
 def _read(store: str, instance: Instance, role: str, reader: Reader, positions: list[Any]) -> FinalRead:
+    """Read one server after it has reached the `positions` of its leaders."""
     leading = components.KNOWN[instance.component].leading
     follows = bool(leading) and role != leading
     if not role:

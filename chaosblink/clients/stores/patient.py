@@ -1,34 +1,30 @@
-"""Makes patient writers of any store's ordinary writer."""
+"""Turns a store's ordinary writer into a patient one, which waits for each answer however long that takes.
+
+An ordinary writer gives up at its deadline. Only a patient one can receive a late acknowledgement from a leader that
+was frozen or cut off, and so show that such a write is lost. `Store.patient_writer` puts these classes together.
+"""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from chaosblink.clients.connections import Attempt, Kept, Path, Refused
 from chaosblink.clients.prober import RETRY_AFTER_S
-from chaosblink.clients.spec import PathSpec
-from chaosblink.components import asking
 from chaosblink.history import Outcome
-from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.clients.stores.store import Store
 
 NEVER_S = 3600.0
-"""The deadline that an ordinary writer is told, in seconds: longer than any round."""
+"""The deadline that the ordinary writer gets, in seconds: longer than any round."""
 LEADER_WITHIN_S = 2.0
 """Seconds for a server to say whether it leads, and for a writer to get ready there."""
 
 
-class Patiently:
-    """The writer of `persistent`, without its deadline."""
+class PatientWriter:
+    """An ordinary writer without its deadline."""
 
-    def __init__(self, store: Store, path: PathSpec) -> None:
-        self._writer = store.writer(replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NEVER_S))
-        self.op = self._writer.op
+    def __init__(self, writer: Path) -> None:
+        self._writer, self.op = writer, writer.op
 
     async def open(self) -> None:
         await self._writer.open()
@@ -44,14 +40,13 @@ class Patiently:
         await self._writer.close()
 
 
-class AtTheLeader(Path):
-    """One such writer for each connection. Each knows only the leader, and stays with it until a write fails."""
+class DirectWriters(Path):
+    """A pool of patient writers that bypass the service. Each stays with the leader that it found until it fails."""
 
-    def __init__(self, store: Store, path: PathSpec) -> None:
-        self._store, self._path = store, replace(path, connections=1)
-        self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
-        self._judge = Patiently(store, path)
-        self.op = self._judge.op
+    def __init__(self, writer_at_leader: Callable[[], Awaitable[Path]], connections: int, judge: Path) -> None:
+        """`judge` is a writer of the same store that never writes. It only classifies the errors of the others."""
+        self._writer_at_leader, self._judge, self.op = writer_at_leader, judge, judge.op
+        self._kept = Kept(self._connect, connections, RETRY_AFTER_S, full=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""
@@ -74,29 +69,13 @@ class AtTheLeader(Path):
             await _close(writer)
 
     async def _connect(self) -> Path:
-        writer = Patiently(self._only(await self._leader()), self._path)
+        writer = await self._writer_at_leader()
         try:
             await asyncio.wait_for(writer.open(), LEADER_WITHIN_S)
         except Exception:  # client libraries raise their own types
             await _close(writer)
             raise Refused("leader-not-ready") from None
         return writer
-
-    async def _leader(self) -> Instance:
-        kind, known = self._store.server, self._store.spec.known
-        for server in self._store.servers:
-            answer = await asyncio.to_thread(asking.answer, kind, server, known, LEADER_WITHIN_S)
-            if answer.role == (kind.leading or "active"):
-                return server
-        raise Refused("no-leader")
-
-    def _only(self, leader: Instance) -> Store:
-        """Return the store as if the leader were its service and its only server."""
-        store, spec = self._store, self._store.spec
-        others = [each for each in spec.instances if each.component != leader.component]
-        service = replace(store.service, address=leader.address, port=leader.port)
-        narrowed = replace(spec, instances=[leader, *others], services=spec.services | {store.server.name: service})
-        return type(store)(narrowed, store.name)
 
 
 async def _close(writer: Path) -> None:

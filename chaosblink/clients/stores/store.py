@@ -1,4 +1,8 @@
-"""The protocol of a store: its servers tell their roles, a writer stores ids, and each server is read back."""
+"""The base class that a product implements so that its data can be tested, like Jepsen's `client` and `db`.
+
+A store's writers each add unique ids. After the fault, the ids are read back from every server and compared with the
+history. A stock client is a usual client library with its default settings, which writes beside our own writers.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +12,13 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
-from chaosblink.clients.connections import Attempt, Path
+from chaosblink.clients.connections import Attempt, Path, Refused
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.patient import AtTheLeader, Patiently
+from chaosblink.clients.stores.patient import LEADER_WITHIN_S, NEVER_S, DirectWriters, PatientWriter
+from chaosblink.components import asking
 from chaosblink.components.server import Server
 from chaosblink.history import DIRECT, STOCK_ID, THROUGH_EDGE, kind_of
 from chaosblink.instances import Instance, PlatformError, Service
@@ -21,7 +27,9 @@ METHODS = ("writer", "ids", "clean")
 PATHS = ("persistent", "fresh")
 """What every store must have, because the promises about outage and loss depend on it."""
 CHECK = "check"
+"""The id that `Store.check` writes."""
 WRITE_WITHIN_S = 15.0
+"""Seconds for that write."""
 Settings = dict[str, str]
 """The settings that decide about loss and outage, by their names."""
 Write = Callable[[], object]
@@ -51,7 +59,7 @@ class Demand:
 
 @dataclass(frozen=True, slots=True)
 class Concern:
-    """A sentence with what the server has told and the next step. The run prints it as a warning, and goes on."""
+    """A sentence with what the server has reported and the next step. The run prints it as a warning, and goes on."""
 
     text: str
 
@@ -154,8 +162,9 @@ class Store(Reader):
     def patient_writer(self, path: PathSpec) -> Path:
         """Return the client of such a path. By default, it is made of ordinary writers."""
         if kind_of(path.path) == DIRECT:
-            return AtTheLeader(self, path)
-        return Patiently(self, path)
+            connect = partial(_writer_at_leader, self, replace(path, connections=1))
+            return DirectWriters(connect, path.connections, judge=_without_deadline(self, path))
+        return _without_deadline(self, path)
 
     def stock_client(self, name: str) -> Write:
         """Return a write through one of the `stock_clients`. `clean` must remove its data."""
@@ -228,3 +237,26 @@ class Store(Reader):
     def unlisted_leader(self) -> Instance | None:
         """Return the leader that clients now reach if it is none of `servers`, at the address that leads to it."""
         return None
+
+
+def _without_deadline(store: Store, path: PathSpec) -> Path:
+    return PatientWriter(store.writer(replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NEVER_S)))
+
+
+async def _writer_at_leader(store: Store, path: PathSpec) -> Path:
+    """Return a patient writer that knows only the current leader; Refused if no server leads."""
+    known = store.spec.known
+    for server in store.servers:
+        answer = await asyncio.to_thread(asking.answer, store.server, server, known, LEADER_WITHIN_S)
+        if answer.role == (store.server.leading or "active"):
+            return _without_deadline(_with_only(store, server), path)
+    raise Refused("no-leader")
+
+
+def _with_only(store: Store, leader: Instance) -> Store:
+    """Return the store as if the leader were its service and its only server."""
+    others = [each for each in store.spec.instances if each.component != leader.component]
+    services = store.spec.services | {
+        store.server.name: replace(store.service, address=leader.address, port=leader.port)
+    }
+    return type(store)(replace(store.spec, instances=[leader, *others], services=services), store.name)

@@ -13,7 +13,7 @@ import pytest
 
 from chaosblink.clients import https
 from chaosblink.clients.connections import Attempt, Refused
-from chaosblink.clients.https import own_path, read_back
+from chaosblink.clients.https import http_path, read_back
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import Operation, write_lines
 from chaosblink.instances import PlatformError
@@ -62,7 +62,7 @@ class Shop:
     def describe(self, keys, secret=PASSWORD):
         text = f"paths: {{a: {{url: URL/orders, body: {{name: '{{id}}'}}, {keys}}}}}".replace("URL", self.url)
         self.spec, self.path = client_of(self.folder, text, secret)
-        self.client = own_path.HttpPath(self.spec, self.path)
+        self.client = http_path.HttpPath(self.spec, self.path)
 
     def write(self, count):
         for at in range(len(self.writes), len(self.writes) + count):
@@ -82,7 +82,7 @@ class Shop:
 @pytest.fixture
 def shop(tmp_path, monkeypatch):
     monkeypatch.setattr(read_back, "LATE_S", 0)
-    monkeypatch.setattr(own_path, "LOGINS_APART_S", 0)
+    monkeypatch.setattr(http_path, "LOGINS_APART_S", 0)
     with serving(shop := Shop(tmp_path)) as port:
         shop.url = f"http://127.0.0.1:{port}"
         yield shop
@@ -141,7 +141,7 @@ def test_a_login_is_renewed_when_it_expires_and_reaches_no_record(shop, login):
 
 
 def test_a_wrong_password_is_neither_shown_nor_tried_with_every_request(shop, monkeypatch):
-    monkeypatch.setattr(own_path, "AFTER_REFUSAL_S", 3600)
+    monkeypatch.setattr(http_path, "AFTER_REFUSAL_S", 3600)
     shop.describe(BEARER, "guessed")
     for _ in range(3):
         with pytest.raises(Refused, match="login:status:401"):
@@ -201,7 +201,7 @@ def test_a_missing_write_is_named_with_its_number_and_the_answer(shop):
 
 def test_a_blank_record_acknowledges_nothing(shop, monkeypatch):
     shop.describe(BY_NUMBER)
-    monkeypatch.setattr(own_path, "new_id", lambda: "ours")
+    monkeypatch.setattr(http_path, "new_id", lambda: "ours")
     shop.instead = [(200, {"data": {"id": 0, "name": name}}) for name in ("", "ours")]
     shop.write(1)
     with pytest.raises(Refused, match="the id is missing"):
