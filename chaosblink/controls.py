@@ -1,4 +1,8 @@
-"""Chaos Toolkit control: keep an experiment off a platform that is not ready for it, and mark what happens when."""
+"""The Chaos Toolkit control of every experiment: the toolkit calls these hooks before and after each of its parts.
+
+They hold the platform against other runs, wait until the round's clients are ready, and mark each step on the round's
+timeline. At the end they undo every open fault. They also keep secrets out of the toolkit's log and journal.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,7 @@ GO_WITHIN_S = 180.0
 """Longer than a round waits for its clients' successes (60 s for writers, 90 s for logins)."""
 _method_begun = threading.Event()
 """Set once the current experiment's method has begun: a control is a module and has no other state."""
-_told_to_end = threading.Event()
+_got_sigterm = threading.Event()
 _rolling_back = threading.Event()
 _holds = threading.Event()
 """Set while the experiment may break the platform: it must not undo the faults of another run."""
@@ -85,7 +89,7 @@ def before_experiment_control(
 
     `open_target` refuses a platform that is not up, and a cluster whose namespaces do not carry the label.
     """
-    for each in (_method_begun, _told_to_end, _rolling_back, _holds):
+    for each in (_method_begun, _got_sigterm, _rolling_back, _holds):
         each.clear()
     _remember_sigterm()
     try:
@@ -167,8 +171,8 @@ def after_activity_control(context: Activity, state: Run | None = None, **_: Any
 
 def _failure(probe: Run) -> str:
     """Return a probe's name, and its reason if it gave one."""
-    name, said = probe["activity"]["name"], probe.get("output")
-    return f"{name} ({said})" if isinstance(said, str) else str(name)
+    name, output = probe["activity"]["name"], probe.get("output")
+    return f"{name} ({output})" if isinstance(output, str) else str(name)
 
 
 def _texts(secrets: Any) -> list[str]:
@@ -216,7 +220,7 @@ def _remember_sigterm() -> None:
     theirs = signal.getsignal(signal.SIGTERM)
 
     def remember(number: int, frame: FrameType | None) -> None:
-        _told_to_end.set()
+        _got_sigterm.set()
         if callable(theirs):
             theirs(number, frame)
 
@@ -225,6 +229,6 @@ def _remember_sigterm() -> None:
 
 def _ended() -> bool:
     """Return False; InterruptExecution once the experiment was told to end, unless it is already rolling back."""
-    if _told_to_end.is_set() and not _rolling_back.is_set():
+    if _got_sigterm.is_set() and not _rolling_back.is_set():
         raise InterruptExecution("SIGTERM signal received")
     return False

@@ -83,22 +83,22 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
 
 def wait_for_redundancy(component: str, within: float) -> str:
     """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
-    asked, due = _component(component), 0.0
-    said: list[Redundancy] = []
+    servers, due = _component(component), 0.0
+    answers: list[Redundancy] = []
 
     def question() -> bool:
         nonlocal due
         if (now := time.monotonic()) < due:
             return False
-        said.append(_redundant(asked, said[-1] if said else None))
+        answers.append(_redundant(servers, answers[-1] if answers else None))
         took = time.monotonic() - now
         due = now + took + min(RESTS_FOR * took, LONGEST_REST_S)
-        return said[-1].ok
+        return answers[-1].ok
 
     try:
         until(question, within, f"{component} is redundant", every=0.2)
     except Timeout:
-        return (said[-1].why if said else "") or "no answer"
+        return (answers[-1].why if answers else "") or "no answer"
     return ""
 
 
@@ -107,10 +107,10 @@ def becomes_led(component: str, within: float = 30.0) -> float:
 
     Use it before an action on a new leader: full redundancy comes later.
     """
-    asked, began = _component(component), time.monotonic()
+    servers, began = _component(component), time.monotonic()
 
     def leaders() -> bool:
-        return [asked.role(instance) in components.LEADING for instance in asked.instances()].count(True) == 1
+        return [servers.role(instance) in components.LEADING for instance in servers.instances()].count(True) == 1
 
     with failing():
         until(leaders, within, f"{component} has a leader", every=0.1)
@@ -123,11 +123,11 @@ def another_leads(component: str, within: float = 30.0) -> bool:
 
     Use it to hold a fault for as long as a failover takes.
     """
-    target, asked = _target(), _component(component)
+    target, servers = _target(), _component(component)
     hit = {victim.instance for place in journal.open_faults(target) for victim in journal.load(place).victims}
 
     def led() -> bool:
-        return any(asked.role(each) == asked.leading for each in asked.instances() if each.name not in hit)
+        return any(servers.role(each) == servers.leading for each in servers.instances() if each.name not in hit)
 
     try:
         until(led, within, f"another server leads {component}", every=0.5)
@@ -153,10 +153,10 @@ def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
     opened = map(journal.load, journal.open_faults(_target()))
     entries = [entry for entry in opened if traits.holds_down(entry.fault, entry.arguments)]
-    dead, asked = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
+    dead, servers = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
 
     def announced() -> bool:
-        return not any(dead.intersection(asked.answer(each).views.values()) for each in asked.instances())
+        return not any(dead.intersection(servers.answer(each).views.values()) for each in servers.instances())
 
     with suppress(Timeout):  # the checkers deal with an elector that never learns of it
         until(lambda: not dead or announced(), within, "no elector names the dead server", every=0.2)
@@ -188,11 +188,11 @@ def runs_again(within: float = BACK_OFF_S) -> float:
 
 def healthy(component: str) -> bool:
     """Return whether every instance of `component` reports that it is healthy."""
-    asked = _component(component)
-    ill = [instance.name for instance in asked.instances() if not asked.healthy(instance)]
-    if ill:
-        logger.warning(f"not healthy: {', '.join(ill)}")
-    return not ill
+    servers = _component(component)
+    unhealthy = [instance.name for instance in servers.instances() if not servers.healthy(instance)]
+    if unhealthy:
+        logger.warning(f"not healthy: {', '.join(unhealthy)}")
+    return not unhealthy
 
 
 def login_succeeds(within: float | None = None) -> bool:
@@ -222,12 +222,12 @@ def _logged_in(logins: Logins) -> bool:
     return not why
 
 
-def _redundant(asked: components.Server, before: Redundancy | None = None) -> Redundancy:
+def _redundant(servers: components.Server, before: Redundancy | None = None) -> Redundancy:
     """Ask, and write the answer to the timeline and the log if it differs from the one before."""
-    answer = asked.redundant()
-    if answer != before and not asked.service.has(ENDPOINT):  # an endpoint shows no redundancy
-        mark("redundant", {"component": asked.name, "redundant": answer.ok, "why": answer.why})
-        logger.info(f"{asked.name} is {'' if answer.ok else 'not '}redundant: {answer.why}")
+    answer = servers.redundant()
+    if answer != before and not servers.service.has(ENDPOINT):  # an endpoint shows no redundancy
+        mark("redundant", {"component": servers.name, "redundant": answer.ok, "why": answer.why})
+        logger.info(f"{servers.name} is {'' if answer.ok else 'not '}redundant: {answer.why}")
     return answer
 
 

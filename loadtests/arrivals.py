@@ -1,4 +1,8 @@
-"""An open loop: people arrive at a stated rate, whether or not the platform answers, and retry a failed login."""
+"""An open loop: people arrive at a fixed rate, whether or not the platform answers, and retry a failed login.
+
+Ordinary Locust users wait for each answer, so they would lower the load during an outage. Each visit is recorded: the
+person got `in` or `gave up`, or was never sent because this process was `behind` or too `crowded`.
+"""
 
 from __future__ import annotations
 

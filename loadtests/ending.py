@@ -1,4 +1,7 @@
-"""Ends the load without leaving workers or sessions behind. While a shape runs, SIGTERM would kill Locust at once."""
+"""Ends Locust without leaving worker processes or open sessions behind.
+
+While a load shape runs, SIGTERM would kill Locust at once, even in the middle of a login.
+"""
 
 from __future__ import annotations
 

@@ -99,27 +99,27 @@ class IdentityUser(FastHttpUser):
         except LoginFailed:  # it is held back, and nothing was sent
             return None
         while True:
-            with self._send(request) as verdict:
+            with self._send(request) as response:
                 try:
-                    request = steps.send(_answer(verdict))
-                    verdict.success()
+                    request = steps.send(_answer(response))
+                    response.success()
                 except StopIteration as done:
-                    verdict.success()
+                    response.success()
                     tokens: Tokens = done.value
                     return tokens
                 except LoginFailed as failure:
-                    verdict.failure(_why(failure, request, verdict))
+                    response.failure(_why(failure, request, response))
                     return None
 
     def _judged(self, request: Request, judge: Callable[[Response], T]) -> T | None:
         """Send a request and return `judge`'s result; None if it raises LoginFailed, which is reported as a failure."""
-        with self._send(request) as verdict:
+        with self._send(request) as response:
             try:
-                found = judge(_answer(verdict))
-                verdict.success()
+                found = judge(_answer(response))
+                response.success()
                 return found
             except LoginFailed as failure:
-                verdict.failure(_why(failure, request, verdict))
+                response.failure(_why(failure, request, response))
                 return None
 
     def _send(self, request: Request) -> Any:
@@ -169,14 +169,14 @@ def _load_once(context: Any, ca_file: str, _written_at: int) -> None:
     context.load_verify_locations(ca_file)
 
 
-def _answer(verdict: Any) -> Response:
-    headers = {name.lower(): value for name, value in (verdict.headers or {}).items()}
-    cookies = tuple(value for name, value in (verdict.headers or {}).items() if name.lower() == "set-cookie")
-    return Response(verdict.status_code or 0, headers, verdict.content or b"", cookies)
+def _answer(response: Any) -> Response:
+    headers = {name.lower(): value for name, value in (response.headers or {}).items()}
+    cookies = tuple(value for name, value in (response.headers or {}).items() if name.lower() == "set-cookie")
+    return Response(response.status_code or 0, headers, response.content or b"", cookies)
 
 
-def _why(failure: LoginFailed, request: Request, verdict: Any) -> str:
+def _why(failure: LoginFailed, request: Request, response: Any) -> str:
     """Return the step and the reason; without an answer, the error's type instead of the status."""
-    if verdict.status_code:
+    if response.status_code:
         return str(failure)
-    return f"{request.step}:{type(verdict.request_meta['exception']).__name__}"
+    return f"{request.step}:{type(response.request_meta['exception']).__name__}"

@@ -31,6 +31,7 @@ NAMES_ONLY = (ImportError, NameError, AttributeError, KeyError, FileNotFoundErro
 LOCUSTFILE = Path(sys.argv[sys.argv.index("-f") + 1].partition(",")[0]).absolute()
 USERS = int(sys.argv[sys.argv.index("--users") + 1])
 seen: dict[str, Any] = {"succeeded": Counter(), "failed": {}, "failures": 0, "errors": []}
+"""The result of a trial, which `chaosblink/runs/locustfiles.py` turns into advice."""
 
 
 @events.init.add_listener

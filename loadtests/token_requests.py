@@ -1,4 +1,4 @@
-"""The requests of applications and machine users other than user logins, described without I/O."""
+"""Builds the OAuth and API requests of Locust's applications and machine users, and checks their answers; no I/O."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ def refresh(person: Person, tokens: Tokens) -> Request:
 
 def renewed(answer: Response, before: Tokens) -> Tokens:
     """Return the renewed tokens; LoginFailed if there are none or the refresh token was not rotated."""
-    told = _object("refresh", answer)
-    access, fresh = told.get("access_token", ""), told.get("refresh_token", "")
+    content = _object("refresh", answer)
+    access, fresh = content.get("access_token", ""), content.get("refresh_token", "")
     if not access or not fresh:
         raise LoginFailed("refresh:no-tokens")
     if fresh == before.refresh_token:
         raise LoginFailed("refresh:not-rotated")
-    return Tokens(access, told.get("id_token", ""), before.subject, fresh)
+    return Tokens(access, content.get("id_token", ""), before.subject, fresh)
 
 
 def introspect(tokens: Tokens, api_secret: str, api: str = API_CLIENT) -> Request:
@@ -39,10 +39,10 @@ def introspect(tokens: Tokens, api_secret: str, api: str = API_CLIENT) -> Reques
 
 def introspected(answer: Response, tokens: Tokens) -> None:
     """Raise LoginFailed unless the token is active and belongs to its user."""
-    told = _object("introspect", answer)
-    if told.get("active") is not True:
+    content = _object("introspect", answer)
+    if content.get("active") is not True:
         raise LoginFailed("introspect:inactive")
-    if told.get("sub") != tokens.subject:
+    if content.get("sub") != tokens.subject:
         raise LoginFailed("introspect:other-subject")
 
 
@@ -100,12 +100,12 @@ def _object(step: str, answer: Response) -> dict[str, Any]:
     if not 200 <= answer.status < 300:
         raise LoginFailed(f"{step}:{answer.status}")
     try:
-        told = json.loads(answer.body)
+        content = json.loads(answer.body)
     except ValueError:
         raise LoginFailed(f"{step}:no-json") from None
-    if not isinstance(told, dict):
+    if not isinstance(content, dict):
         raise LoginFailed(f"{step}:no-json")
-    return told
+    return content
 
 
 def _basic(name: str, secret: str) -> str:

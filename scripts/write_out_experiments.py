@@ -33,9 +33,9 @@ def written_out(file: Path) -> str:
     head = re.sub(r", written_out: '\w+'|method: \[\]\n", "", file.read_text().partition(f"\n{HEADING}")[0])
     content = yaml.safe_load(head)
     whole = methods.completed(content) | {"rollbacks": [_UNDO]}
-    head = re.sub(r"(?m)^(extensions: .*)\}\]$", rf"\1, written_out: '{methods._checksum(whole)}'}}]", head)
+    head = re.sub(r"(?m)^(extensions: .*)\}\]$", rf"\1, written_out: '{methods.checksum(whole)}'}}]", head)
     note = NOTE.format(method=kinds.extension(content)["method"], name=file.stem)
-    parts = [_dumped({key: whole[key]}) for key in methods._WRITTEN_OUT]
+    parts = [_dumped({key: whole[key]}) for key in methods.WRITTEN_OUT]
     return f"{head}\n{HEADING} {note}" + "\n".join(parts)
 
 

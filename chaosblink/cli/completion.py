@@ -13,11 +13,11 @@ SHELLS = ("bash", "zsh", "fish")
 
 def script(command: click.Command, shell: str) -> str:
     """Return the script for `source <(chaosblink completion bash)`; PlatformError for an unknown shell."""
-    kind = get_completion_class(shell)
-    if kind is None or shell not in SHELLS:
+    completer = get_completion_class(shell)
+    if completer is None or shell not in SHELLS:
         raise PlatformError(f"no completion for {shell!r}; there is one for {', '.join(SHELLS)}")
     # not .source(), which starts bash to check its version
-    maker = kind(command, {}, "chaosblink", VARIABLE)
+    maker = completer(command, {}, "chaosblink", VARIABLE)
     return str(maker.source_template % maker.source_vars())
 
 

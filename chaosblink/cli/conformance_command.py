@@ -1,4 +1,8 @@
-"""`chaosblink conformance`: applies the rules to each cluster that the user names, without a fault or a write."""
+"""`chaosblink conformance`: checks the settings of servers or charts against rules, without a fault or a write.
+
+The user names running servers with platform files or addresses, or else a Helm chart or manifests. Each cluster of
+servers gets a `Readiness`: the results of its rules, which say whether it is ready to fail over.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ if TYPE_CHECKING:
 FROM = "Find the servers from one URL, or env:VARIABLE with one"
 
 
-class _Withdrawing(click.Command):
+class _ClearsOutput(click.Command):
     """A command that first removes the earlier answer from its --output, even if another option is wrong."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -40,22 +44,22 @@ class _Withdrawing(click.Command):
         try:
             return super().parse_args(ctx, args)
         except click.UsageError:
-            _withdraw(dict(pairwise(words)).get("--output"))
+            _remove_results(dict(pairwise(words)).get("--output"))
             raise
 
     def invoke(self, ctx: click.Context) -> Any:
-        _withdraw(ctx.params["output"])
+        _remove_results(ctx.params["output"])
         return super().invoke(ctx)
 
 
-def _withdraw(folder: Path | str | None) -> None:
+def _remove_results(folder: Path | str | None) -> None:
     if folder:
         from chaosblink.report.clusters import withdraw
 
         withdraw(Path(folder))
 
 
-def _once(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
+def _single_option(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
     """Return an option that is refused if it is repeated, because only its last value would be read."""
 
     def only(_context: click.Context, _option: click.Parameter, values: tuple[str, ...]) -> str | None:
@@ -66,7 +70,7 @@ def _once(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
     return click.option(flag, multiple=True, callback=only, metavar=metavar, help=text)
 
 
-@click.command(cls=_Withdrawing)
+@click.command(cls=_ClearsOutput)
 @name_option
 @click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM} (repeatable).")
 @click.option(
@@ -77,14 +81,14 @@ def _once(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
     metavar="FILE",
     help="YAML file that describes your servers (repeatable).",
 )
-@_once("--chart", "CHART", "Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
+@_single_option("--chart", "CHART", "Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
 @click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="A chart's values (repeatable).")
 @click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="A value of a chart (repeatable).")
 @click.option("--set-string", "texts", multiple=True, metavar="KEY=TEXT", help="Like --set, but always text.")
 @click.option("--release", metavar="NAME", help="For a chart: the release's name [default: release-name].")
 @click.option("--namespace", metavar="NAME", help="For a chart or manifests: the release's namespace.")
 @click.option("--chart-version", metavar="VERSION", help="For a chart in a repository [default: the newest].")
-@_once("--manifests", "PATH", "Read rendered manifests: a file, a folder, or - for standard input.")
+@_single_option("--manifests", "PATH", "Read rendered manifests: a file, a folder, or - for standard input.")
 @click.option(
     "--rules-off",
     type=click.Path(path_type=Path),
@@ -106,7 +110,7 @@ def conformance(
     platforms: tuple[Path, ...],
     addresses: tuple[str, ...],
     output: Path | None,
-    **of_chart: Any,
+    **chart_options: Any,
 ) -> None:
     """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
 
@@ -114,7 +118,7 @@ def conformance(
     With --chart or --manifests, it needs no cluster, and also says whether the release will start.
     Exit code 0 for READY or CLEAN, 1 if a rule is broken or a server does not answer, 2 if it cannot tell.
     """
-    reads_files = any(of_chart.values())
+    reads_files = any(chart_options.values())
     if not platforms and not addresses and not reads_files:
         raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS, or a chart with --chart")
     if reads_files and (platforms or addresses):
@@ -127,8 +131,8 @@ def conformance(
     if (folder / "run.json").exists():
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
-    read = [each for source in sources for each in _read(name, source)]
-    clusters = Clusters(read or [_read_files(**of_chart)])
+    read = [each for source in sources for each in read_clusters(name, source)]
+    clusters = Clusters(read or [_read_files(**chart_options)])
     if len(clusters.every) == 1 and clusters.worst.error:
         if (folder / METRICS).exists():  # a job that has worked before must learn of it
             clusters.write(folder)
@@ -161,32 +165,33 @@ def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None
     return reading.read_manifests(str(manifests), given["namespace"] or "", off)
 
 
-def _read(name: str, source: Path | str) -> Iterator[Readiness]:
+def read_clusters(name: str, source: Path | str) -> Iterator[Readiness]:
     """Yield the readiness of each cluster in a file or behind an address. One that cannot be read has an `error`."""
     from chaosblink.discovery import from_address
     from chaosblink.report.readiness import Readiness
 
     shown = str(source) if isinstance(source, Path) else from_address.shown(source)
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
-    unread = Readiness([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
+    blank = Readiness([], [], shlex.join([option, shown]), _now(), 0, cluster, shown)
     try:
         if isinstance(source, Path):
-            yield _judged(name, source, _with_rules(source), {}, unread)
+            yield _checked(name, source, _with_rules(source), {}, blank)
             return
-        for found in from_address.clusters(source):
-            named = replace(unread, cluster=found.name or shown)
+        for discovered in from_address.clusters(source):
+            named = replace(blank, cluster=discovered.name or shown)
             try:
-                judged = _judged(name, None, from_address.parts_of(found), found.variables, named)
-                lone = found.lone_server
+                judged = _checked(name, None, from_address.parts_of(discovered), discovered.variables, named)
+                lone = discovered.lone_server
                 yield judged.assuming(f"the clients do not depend on {lone} alone") if lone else judged
             except PlatformError as error:
                 yield replace(named, error=str(error))
-            unread = replace(unread, began=_now())
+            blank = replace(blank, began=_now())
     except PlatformError as error:
-        yield replace(unread, error=str(error))
+        yield replace(blank, error=str(error))
 
 
-def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], unread: Readiness) -> Readiness:
+def _checked(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], blank: Readiness) -> Readiness:
+    """Open the servers for reading, and fill a `blank` result in with their rules. `variables` hold their accounts."""
     from chaosblink.components import passwords
     from chaosblink.conformance.live import NO_ANSWER, apply_rules
 
@@ -194,8 +199,8 @@ def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, 
         results, servers = apply_rules(target), [each.name for each in target.instances()]
     if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
         refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
-    seconds = (_now() - unread.began).total_seconds()
-    return replace(unread, results=results, servers=servers, options=options + unread.options, seconds=seconds)
+    seconds = (_now() - blank.began).total_seconds()
+    return replace(blank, results=results, servers=servers, options=options + blank.options, seconds=seconds)
 
 
 def _now() -> datetime.datetime:

@@ -56,7 +56,7 @@ class CommandLine(click.Group):
         terminal.hide_secrets()
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
             signal.signal(signal.SIGHUP, _hang_up)
-        threading.excepthook = lambda failed: _tell(failed.exc_value, self.advisable())
+        threading.excepthook = lambda failed: _print_error(failed.exc_value, self.advisable())
         try:
             try:
                 return super().main(*arguments, **options)
@@ -64,7 +64,7 @@ class CommandLine(click.Group):
                 if sys.stdout:
                     sys.stdout.flush()  # a failure at the interpreter's exit prints a traceback
         except Exception as error:
-            _tell(error, self.advisable())
+            _print_error(error, self.advisable())
             _drop_unwritten()
             sys.exit(BAD_INPUT)
 
@@ -96,7 +96,7 @@ def _hang_up(_number: int, _frame: object) -> NoReturn:
     raise KeyboardInterrupt
 
 
-def _tell(error: BaseException | None, commands: Container[str]) -> None:
+def _print_error(error: BaseException | None, commands: Container[str]) -> None:
     """Say in one line why a command failed."""
     if not isinstance(error, Exception) or (isinstance(error, OSError) and error.errno == errno.EPIPE):
         return  # a thread that was told to end, or a closed pipe
@@ -119,12 +119,12 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
     if isinstance(error, Timeout):
         return f"{error}; {survey} says what is missing"
     if SILENT & {kind.__name__ for kind in type(error).__mro__}:
-        return f"a server does not answer ({_said(error)}): {survey} says which"
+        return f"a server does not answer ({_summary(error)}): {survey} says which"
     if platform.system() != "Linux" and _is_only_on_linux(error):
         return f"this command needs Linux, and this is {platform.system()}: run it on a Linux machine"
-    if limit := _limit(error):
+    if limit := _exhausted_limit(error):
         shown = "; `chaosblink doctor` shows it" if "doctor" in commands else ""
-        return f"{_said(error)}: raise the limit for {limit}{shown}"
+        return f"{_summary(error)}: raise the limit for {limit}{shown}"
     if not isinstance(error, OSError):
         return ""
     if error.errno == errno.EADDRINUSE:
@@ -133,7 +133,7 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
         step = "`chaosblink doctor` says what is missing here" if "doctor" in commands else "install it"
         return f"there is no program {error.filename}: {step}"
     if error.errno in FULL:  # this error names no file
-        return str(unwritten(error.filename or _full(), error))
+        return str(unwritten(error.filename or _full_disks(), error))
     return str(unwritten(error.filename, error)) if error.filename and error.errno in REMEDIES else ""
 
 
@@ -144,7 +144,7 @@ def _is_only_on_linux(error: BaseException) -> bool:
     return isinstance(error, FileNotFoundError) and str(error.filename).startswith(("/proc", "/sys/"))
 
 
-def _limit(error: BaseException) -> str:
+def _exhausted_limit(error: BaseException) -> str:
     """Return what has run out, if the error says so."""
     number = getattr(error, "errno", None)
     not_forked = number == errno.EAGAIN and any(
@@ -157,12 +157,12 @@ def _limit(error: BaseException) -> str:
     return "open files (ulimit -n)" if number == errno.EMFILE else ""
 
 
-def _said(error: BaseException) -> str:
+def _summary(error: BaseException) -> str:
     """Return kind and message of an error in one line without secrets."""
     return " ".join(without_secrets("".join(traceback.format_exception_only(error))).split())[:200]
 
 
-def _full() -> str:
+def _full_disks() -> str:
     """Return the full disks among those that commands write to."""
     output = Path("/proc/self/fd/1").resolve()
     places = {nearest(place.absolute()) for place in (RUNS, state_root(), Path(tempfile.gettempdir()), output)}
@@ -183,5 +183,5 @@ def _unforeseen(error: BaseException) -> str:
             except OSError:
                 Path(name).unlink()
                 continue
-            return f"unforeseen: {_said(error)}; the details are in {name}"
+            return f"unforeseen: {_summary(error)}; the details are in {name}"
     return f"unforeseen, and no file can hold the details:\n{details}"

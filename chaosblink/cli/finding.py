@@ -1,9 +1,14 @@
-"""`chaosblink describe` without an option: looks for Compose projects and clusters, and says what there is."""
+"""`chaosblink describe` without an option: looks for servers in containers and for clusters.
+
+If there is only one candidate, it prints that one's platform file. Otherwise it says which options choose among them.
+`where` holds the options `engine` and `ssh`, if the user gave them.
+"""
 
 from __future__ import annotations
 
 import shlex
-from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import click
 
@@ -13,8 +18,26 @@ from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.kubernetes import kubeconfig
 
 BY_HAND = "machines over ssh and processes on this machine need --from ADDRESS (docs/guides/your-servers.md)"
-Choice = tuple[str, tuple[str, ...], dict[str, str]]
-"""The arguments of `inventory.described`."""
+
+
+class _Choice(NamedTuple):
+    """Servers that could be described: a Compose project, or else containers that belong to none."""
+
+    project: str
+    containers: tuple[str, ...]
+    where: dict[str, str]
+
+
+@dataclass(slots=True)
+class _Survey:
+    """What the container engines run."""
+
+    choices: dict[str, _Choice] = field(default_factory=dict)
+    """By the options that select each."""
+    without_servers: list[str] = field(default_factory=list)
+    """The Compose projects in which nothing looks like a known server."""
+    engines: list[str] = field(default_factory=list)
+    """The engines that answer."""
 
 
 def described(where: dict[str, str]) -> str:
@@ -22,7 +45,8 @@ def described(where: dict[str, str]) -> str:
 
     A cluster is only named, because it is not touched unless the user names it.
     """
-    choices, empty, engines = _in_containers(where)
+    survey = _in_containers(where)
+    choices = survey.choices
     try:
         contexts = None if where else kubeconfig.contexts()
     except PlatformError:
@@ -38,27 +62,33 @@ def described(where: dict[str, str]) -> str:
     if choices or clusters:
         rule = "a cluster is touched only if it is named; " if clusters else ""
         raise PlatformError(f"{rule}choose what to describe: {', or '.join([*choices, *clusters])}")
-    there = f"no known server runs under {' or '.join(engines)}" if engines else ""
-    there += f" (--compose PROJECT looks closer at {', '.join(empty)})" if empty else ""
-    seen = [there or "no docker or podman answers for --compose", *(() if where else (_no_cluster(contexts),))]
+    seen = [_no_containers(survey)] if where else [_no_containers(survey), _no_cluster(contexts)]
     raise PlatformError(f"nothing was found: {', and '.join(seen)}; {BY_HAND}")
+
+
+def _no_containers(survey: _Survey) -> str:
+    if not survey.engines:
+        return "no docker or podman answers for --compose"
+    hint = f" (--compose PROJECT looks closer at {', '.join(survey.without_servers)})" if survey.without_servers else ""
+    return f"no known server runs under {' or '.join(survey.engines)}{hint}"
 
 
 def _no_cluster(contexts: list[str] | None) -> str:
     return "there is no kubeconfig" if contexts is None else "the kubeconfig has no context"
 
 
-def _in_containers(where: dict[str, str]) -> tuple[dict[str, Choice], list[str], list[str]]:
-    """Return each choice by its options, the projects in which nothing looks like a server, and the engines."""
-    choices: dict[str, Choice] = {}
-    empty, engines, seen = [], [], set()
+def _in_containers(where: dict[str, str]) -> _Survey:
+    """Ask the engine that the user has named, or else each one that answers."""
+    survey, seen = _Survey(), set()
     for program in [where["engine"]] if "engine" in where else engine.PROGRAMS:
-        place, projects = where | {"engine": program}, None
-        with suppress(*(() if where.keys() >= {"engine"} else (PlatformError,))):
+        place = where | {"engine": program}
+        try:
             projects = inventory.running(place)
-        if projects is None:
+        except PlatformError:
+            if "engine" in where:
+                raise
             continue
-        engines.append(program)
+        survey.engines.append(program)
         for project, containers in projects.items():
             if (ids := frozenset(each.told["Id"] for each in containers)) in seen:  # `docker` may lead to Podman
                 continue
@@ -66,9 +96,9 @@ def _in_containers(where: dict[str, str]) -> tuple[dict[str, Choice], list[str],
             servers = () if project else tuple(sorted(each.name for each in containers if each.kind))
             words = ["--compose", project] if project else [word for name in servers for word in ("--container", name)]
             if any(each.kind for each in containers):
-                choices[shlex.join([*words, "--engine", program])] = (project, servers, place)
+                survey.choices[shlex.join([*words, "--engine", program])] = _Choice(project, servers, place)
             elif project:
-                empty.append(project)
-    if "ssh" in where and not engines:
-        engine.find(where)  # it says why
-    return choices, empty, engines
+                survey.without_servers.append(project)
+    if "ssh" in where and not survey.engines:
+        engine.find(where)  # raises the reason why no engine answers
+    return survey

@@ -56,12 +56,12 @@ class ByTask(CommandLine):
 
     def lines(self) -> dict[str, dict[str, str]]:
         """Return the line of each command by task; a command without one gets its whole first sentence."""
-        found: dict[str, dict[str, str]] = defaultdict(dict)
+        by_task: dict[str, dict[str, str]] = defaultdict(dict)
         for task, lines in (entry for tasks in self._all_tasks for entry in tasks.items()):
             for command, line in lines.items():
-                if not any(command.name in earlier for earlier in found.values()):
-                    found[task][str(command.name)] = line or command.get_short_help_str(limit=1000)
-        return found
+                if not any(command.name in earlier for earlier in by_task.values()):
+                    by_task[task][str(command.name)] = line or command.get_short_help_str(limit=1000)
+        return by_task
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
         """Write a section for each task."""

@@ -71,8 +71,10 @@ def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
         every = for_platform.promised([chosen], Description(parts.content), copies)
         place = next(iter(parts.values())).place
     named = {name for each in every for name in each.experiments}
-    wanted, own = ({chosen.name}, []) if chosen.name in named else (named, promises.for_own_experiments())
-    return [*(each.on(place) for each in every if wanted <= set(each.experiments)), *own]
+    if chosen.name in named:
+        return [each.on(place) for each in every if chosen.name in each.experiments]
+    # No promise names a user's own experiment, so it gets those that all experiments share.
+    return [*(each.on(place) for each in every if named <= set(each.experiments)), *promises.for_own_experiments()]
 
 
 @click.command()

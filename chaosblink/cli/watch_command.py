@@ -51,10 +51,10 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
     defaults = run.make_context("run", [watched_maintenance.NAME], context.parent).params
     if choices["baseline"]:
         defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
-    beside, code = command.Command(words, Path(folder)), None
-    with beside.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
+    users_command, code = command.Command(words, Path(folder)), None
+    with users_command.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
         try:
             context.invoke(run, **defaults | choices)
         except SystemExit as ended:
             code = ended.code
-    sys.exit(code or int(beside.failure != ""))
+    sys.exit(code or int(users_command.failure != ""))

@@ -1,6 +1,7 @@
-"""Runs the user's command once the round is ready, and sends its output and its end to the round.
+"""Runs the command of `chaosblink watch` once the round is ready, and sends its output and its end to the round.
 
-Nothing here signals the command. Its output passes through `tee`, which outlives us, so that even our death does not
+The round listens in another process, through a folder (`mailbox`). Nothing here signals the command, because an
+interrupted upgrade could do harm. Its output passes through `tee`, which outlives us, so that even our death does not
 break its pipe.
 """
 
@@ -29,9 +30,10 @@ from chaosblink.system import environment
 from chaosblink.system.holder import HOLDER
 from chaosblink.waiting import until
 
-LAST_WORDS_S = 1.0
+LAST_OUTPUT_S = 1.0
 """Seconds for the last output to arrive. A server that the command has started may keep the pipe open for ever."""
 _TEE = "trap '' PIPE; exec tee /dev/fd/$1"
+"""Copies its input to its output and to a descriptor, and goes on if that descriptor is closed."""
 
 
 def check(words: Sequence[str]) -> None:
@@ -70,7 +72,7 @@ class Command:
         usual = signal.getsignal(signal.SIGINT)
 
         def interrupt(number: int, frame: FrameType | None) -> None:
-            if callable(usual) and not self._runs:  # Ctrl-C reaches the command, and it decides
+            if callable(usual) and not self._is_running:  # Ctrl-C reaches the command, and it decides
                 usual(number, frame)
 
         if callable(usual):
@@ -80,7 +82,7 @@ class Command:
             yield
         finally:
             self._run_is_over.set()
-            if self._runs:
+            if self._is_running:
                 say("the watch has ended, but your command goes on; waiting for it")
             self._done.wait()
             signal.signal(signal.SIGINT, usual)
@@ -88,7 +90,7 @@ class Command:
                 say("your command was not run")
 
     @property
-    def _runs(self) -> bool:
+    def _is_running(self) -> bool:
         return self.started and not self._done.is_set()
 
     def _run_once(self) -> None:
@@ -106,17 +108,17 @@ class Command:
         """Run the command, and return how it failed and when it ended."""
         # With HOLDER, the command may use our own commands, such as `switchover`, on the platform that the run holds.
         variables = environment.CALLERS | {name: os.environ[name] for name in (HOLDER,) if name in os.environ}
-        with ExitStack() as kept, ExitStack() as copies:
+        with ExitStack() as until_ended, ExitStack() as copies:
             try:
-                with ExitStack() as handed_on:
+                with ExitStack() as until_started:
                     streams = [1] if os.path.sameopenfile(1, 2) else [1, 2]  # one pipe keeps the lines in order
                     real = next(filter(os.isatty, streams), None)
-                    terminal = kept.enter_context(closing(Terminal(real))) if real else None
-                    tapped = [_tap(each, terminal if each == real else None, handed_on, copies) for each in streams]
+                    terminal = until_ended.enter_context(closing(Terminal(real))) if real else None
+                    tapped = [_tap(each, terminal if each == real else None, until_started, copies) for each in streams]
                     out, err = tapped[0][0], tapped[-1][0]
                     if terminal:
                         process = terminal.start(self._words, variables, out, err)
-                        kept.enter_context(terminal.attached(process))
+                        until_ended.enter_context(terminal.attached(process))
                     else:
                         process = subprocess.Popen(self._words, env=variables, stdout=out, stderr=err)
             except OSError as error:
@@ -128,13 +130,12 @@ class Command:
             finally:
                 copies.close()  # or `tee` would block
                 code = process.wait()
-        failure = f"was ended by signal {-code}" if code < 0 else f"ended with exit code {code}" if code else ""
-        return failure, ended or time.monotonic_ns()
+        return _failure(code), ended or time.monotonic_ns()
 
     def _follow(self, process: subprocess.Popen[bytes], copies: dict[int, Lines]) -> int:
         """Send the command's lines to the round, and return when it ended (ns)."""
         transcript, ended = Transcript(self._folder), 0
-        while not ended or (copies and time.monotonic_ns() < ended + LAST_WORDS_S * 1e9):
+        while not ended or (copies and time.monotonic_ns() < ended + LAST_OUTPUT_S * 1e9):
             for copy in select.select(list(copies), [], [], 0.1)[0]:
                 data = os.read(copy, 65536)
                 transcript.add(copies[copy].feed(data) if data else copies.pop(copy).feed(b"\n"))
@@ -145,13 +146,22 @@ class Command:
         return ended
 
 
-def _tap(stream: int, terminal: Terminal | None, handed_on: ExitStack, copies: ExitStack) -> tuple[int, int]:
-    """Return a descriptor that leads to one of our streams, and one from which a copy of its data can be read."""
+def _failure(code: int) -> str:
+    if code < 0:
+        return f"was ended by signal {-code}"
+    return f"ended with exit code {code}" if code else ""
+
+
+def _tap(stream: int, terminal: Terminal | None, until_started: ExitStack, copies: ExitStack) -> tuple[int, int]:
+    """Start a `tee` to one of our streams. Return the descriptor for the command, and one that yields a copy.
+
+    The stack `until_started` closes our ends of the pipes once the command has its own.
+    """
     source, inlet = (os.dup(terminal.master), terminal.slave) if terminal else os.pipe()
     copy, copy_inlet = os.pipe()
     copies.callback(os.close, copy)
     for descriptor in (source, inlet, copy_inlet):
-        handed_on.callback(os.close, descriptor)
+        until_started.callback(os.close, descriptor)
     tee = subprocess.Popen(
         ["sh", "-c", _TEE, "sh", str(copy_inlet)],
         stdin=source,

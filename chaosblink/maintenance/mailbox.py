@@ -29,6 +29,7 @@ RELAY_EVERY_S = 2.0
 CHUNK = 100_000
 """The most bytes that one such command carries."""
 _AWAIT = 'n=0; until [ -e "$1" ]; do [ $((n += 1)) -le 50 ] || exit 0; sleep 0.2; done; echo ready'
+"""A shell script that waits up to 10 s for a file, and prints `ready` if it appears."""
 _WRITE = 'dd of="$1" bs=1 seek="$2" count="$3" conv=notrunc && wc -c <"$1"'
 """Prints how much has arrived, because a busy cluster can close a command's input before it has delivered any."""
 

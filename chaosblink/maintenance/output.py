@@ -1,4 +1,4 @@
-"""Turns a command's output into lines for the timeline: plain text, without secrets, and not too many."""
+"""Turns the output of the user's maintenance command into timeline lines: plain, without secrets, and not too many."""
 
 from __future__ import annotations
 

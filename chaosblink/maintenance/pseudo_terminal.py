@@ -1,4 +1,4 @@
-"""Gives the user's command a pseudo-terminal, and passes on the keys, the size and the hang-up of the real one.
+"""Gives the command of `chaosblink watch` a pseudo-terminal, and relays the real one's keys, size and hang-up.
 
 Pagers and editors read keys from the terminal of their output, so one terminal must serve for both.
 """

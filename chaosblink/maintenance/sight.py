@@ -1,4 +1,9 @@
-"""Finds the stores that a maintenance has taken out of our sight: they refuse us, or have other servers."""
+"""Detects that the user's maintenance has left the platform file out of date, so that we can no longer judge a store.
+
+That happens if it changes our password or the CA, moves the service to a new server, or replaces members. Such a store
+is "unseen", and its promises become unknown rather than broken. The record about it has the reason (`why`), and either
+the `errors` that our clients now get, the new leader (`moved_to`), or the `retired` servers.
+"""
 
 from __future__ import annotations
 
@@ -30,25 +35,26 @@ _NEW_SECRET_WITHIN_S = 5.0
 
 
 def look(target: Target) -> dict[str, Unseen]:
-    """Return why each such store cannot be seen as the platform file describes it, by its component."""
-    found: dict[str, Unseen] = {}
+    """Return the record of each unseen store, by its component."""
+    by_store: dict[str, Unseen] = {}
 
     def admitted() -> bool:
-        nonlocal found
+        nonlocal by_store
         assert isinstance(target, FileTarget)
         spec = workload.clients(target, MAINTENANCE, target.state, [])
         every = [stores.of(spec, name) for name in stores.written_to(spec)]
-        found = {store.server.name: unseen for store in every if (unseen := _of_store(target, store))}
-        return not any("errors" in each for each in found.values())
+        by_store = {store.server.name: unseen for store in every if (unseen := _of_store(target, store))}
+        return not any("errors" in each for each in by_store.values())
 
     if isinstance(target, FileTarget):
         with suppress(Timeout):
             until(admitted, _NEW_SECRET_WITHIN_S, "the stores admit our clients", every=1.0)
-    return found
+    return by_store
 
 
 def _of_store(target: FileTarget, store: Store) -> Unseen | None:
-    said = ""
+    """Return why a store is unseen; None if the platform file still fits it."""
+    errors = ""
     try:
         if not store.service.has(ENDPOINT) and (moved := store.unlisted_leader()):
             why = (
@@ -58,26 +64,26 @@ def _of_store(target: FileTarget, store: Store) -> Unseen | None:
     except LockedOut as reason:
         return {"why": str(reason), "errors": [*store.lockout_reasons]}
     except Exception as error:  # client libraries raise their own types; the clients record any outage
-        said = str(error)
-    kinds = [
+        errors = str(error)
+    of_store = [
         components.of(target, each) for each in store.spec.services if components.store_for(each) == store.server.name
     ]
-    answers = {servers: servers.answers() for servers in kinds}
-    said += "".join(f"\n{answer.trouble}" for each in answers.values() for answer in each.values())
+    answers = {servers: servers.answers() for servers in of_store}
+    errors += "".join(f"\n{answer.trouble}" for each in answers.values() for answer in each.values())
     replaced = (_replaced(target, servers, each) for servers, each in answers.items())
-    return _locked_out(target, store, said) or next(filter(None, replaced), None)
+    return _locked_out(target, store, errors) or next(filter(None, replaced), None)
 
 
-def _locked_out(target: Target, store: Store, said: str) -> Unseen | None:
+def _locked_out(target: Target, store: Store, errors: str) -> Unseen | None:
     """Explain errors that are due to our stale account. If the CA's file is current, applications fail too."""
     wrong = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
-    if any(re.search(pattern, said, re.IGNORECASE) for pattern in wrong):
+    if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong):
         step = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
         return {
             "why": f"{store.server.title} no longer accepts our password; {step}",
             "errors": [*store.lockout_reasons],
         }
-    if _OTHER_CA.search(said) and not rotation.is_followed(store.service.ca_file):
+    if _OTHER_CA.search(errors) and not rotation.is_followed(store.service.ca_file):
         step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
             "why": f"ca.crt no longer fits the certificates of {store.server.title}; {step}",
@@ -106,7 +112,7 @@ def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
     for kind, part in target.parts.items() if isinstance(target, FileTarget) else ():
         if discovery_of(kind) and part.place != ENDPOINT and components.store_for(kind) not in unseen:
             servers = components.of(target, kind)
-            working = [one for one, said in servers.answers().items() if not said.trouble]
+            working = [one for one, answer in servers.answers().items() if not answer.trouble]
             new, unmatched = compare_members(servers, working)
             if len(new) - sum(one in working for one in unmatched) > part.written.get(UNLISTED, 0):
                 yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
@@ -121,11 +127,11 @@ def to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instan
 
 def doubted(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
     """Return a read as incomplete if it cannot show a loss. `earlier` are the writes from before the maintenance."""
-    if not read.complete or not (found := unseen.get(read.store.partition("-")[0])):
+    if not read.complete or not (record := unseen.get(read.store.partition("-")[0])):
         return read
-    if "errors" in found:  # the service may lead elsewhere
-        return replace(read, complete=False, why=found["why"])
-    if "moved_to" in found and {op.id for op in earlier if store_of(op.path) == read.store}.isdisjoint(read.ids):
+    if "errors" in record:  # the service may lead elsewhere
+        return replace(read, complete=False, why=record["why"])
+    if "moved_to" in record and {op.id for op in earlier if store_of(op.path) == read.store}.isdisjoint(read.ids):
         return replace(
             read, complete=False, why="it has none of our earlier writes, so the move may have left them out"
         )

@@ -1,4 +1,8 @@
-"""The Chaos Toolkit action that lets the user's maintenance begin, and records it and what it did to the servers."""
+"""The Chaos Toolkit action of `chaosblink watch`: lets the user's maintenance begin, and records what it does.
+
+The maintenance runs in another process, and reports through a folder, the mailbox. Its output goes to the round's
+timeline, with each server's version and start time before and after it. The timeline treats it as a fault.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ RELOCATE_EVERY_S = 1.0
 """Seconds between two looks at the containers, because a new one may have another address."""
 _LOOK_EVERY_S = 3.0
 """Seconds between two looks for stores that are out of our sight, while some server is not back."""
-_TELL_EVERY_S = 30.0
+_REPORT_EVERY_S = 30.0
 """Seconds between two lines about the servers that are not back."""
 _REREAD_EVERY_S = 0.2
 """Seconds between two looks at the files of certificates."""
@@ -69,17 +73,17 @@ def watch(longest_s: float, redundant_within: float) -> None:
 
 
 def _until_redundant(target: Target, within: float) -> None:
-    """Wait until every server is in service, except those of a store that is out of our sight."""
+    """Wait until every server is in service, except those of a store that the platform file no longer fits."""
     unseen: list[str] = []
-    why, began, told = "", time.monotonic(), -inf
+    why, began, reported_at = "", time.monotonic(), -inf
 
     def look() -> None:
         unseen[:] = sight.look(target)
 
     def redundant() -> bool:
-        nonlocal why, told
-        if why and (now := time.monotonic()) > told + _TELL_EVERY_S:
-            told, left = now, within - (now - began)
+        nonlocal why, reported_at
+        if why and (now := time.monotonic()) > reported_at + _REPORT_EVERY_S:
+            reported_at, left = now, within - (now - began)
             mark("mark", {"text": f"waiting up to {left:.0f} s for every server to be back: {why}", TO_USER: True})
         why = _not_back(target, unseen)
         return not why
@@ -171,6 +175,7 @@ def _renew_certificates(services: Services) -> None:
 
 
 def _relocate(target: Target) -> None:
+    """Look up the address of each container again, because the maintenance may have replaced it."""
     if isinstance(target, HostsTarget):
         for name, (kind, server) in target.servers.items():
             if isinstance(server, Container) and not is_other(kind):
@@ -182,23 +187,23 @@ def _servers(target: Target) -> dict[str, dict[str, Any]]:
     """Return what each server runs, and since when. A pod may have two servers, so the keys include the component."""
     instances = target.instances()
     with ThreadPoolExecutor(2) as pool:  # more would disturb the clients
-        found = pool.map(partial(_server, target), instances)
-    return {f"{each.component}/{each.name}": facts for each, facts in zip(instances, found, strict=True)}
+        results = pool.map(partial(_server, target), instances)
+    return {f"{each.component}/{each.name}": facts for each, facts in zip(instances, results, strict=True)}
 
 
 def _server(target: Target, instance: Instance) -> dict[str, Any]:
-    found: dict[str, Any] = {}
+    facts: dict[str, Any] = {}
     with suppress(PlatformError):
         server = target.server(instance) if isinstance(target, HostsTarget) else None
         if life := server.lifetime() if server else target.lifetime(instance):
-            found |= {"pid": life.pid, "started": life.started, "id": life.id.partition("/")[0]}
+            facts |= {"pid": life.pid, "started": life.started, "id": life.id.partition("/")[0]}
         if isinstance(server, Container):
-            found["image"] = server.inspected()["Config"].get("Image", "")
+            facts["image"] = server.inspected()["Config"].get("Image", "")
         elif in_cluster(target):
-            found["image"] = (target.member(instance).container or {}).get("image", "")
+            facts["image"] = (target.member(instance).container or {}).get("image", "")
     with suppress(Exception):  # client libraries raise their own types
-        found["version"] = _version(target, instance)
-    return found
+        facts["version"] = _version(target, instance)
+    return facts
 
 
 def _version(target: Target, instance: Instance) -> str:

@@ -1,6 +1,7 @@
-"""`python -m chaosblink.observer SPEC.json`: poll the platform until told to stop (as the workloads are).
+"""`python -m chaosblink.observer SPEC.json`: records the servers' roles and the use of CPU during a round.
 
-Prints one JSON line a second: {"seconds": n, "cpu_percent": n}, the cost of this process.
+It appends to the round's timeline until it is signalled or its parent is gone. It prints one JSON line a second with
+its own cost: {"seconds": n, "cpu_percent": n}.
 """
 
 from __future__ import annotations
@@ -37,10 +38,16 @@ async def run(spec: ObserverSpec) -> None:
     stopping = asyncio.Event()
     quieten(asyncio.get_running_loop())
     recorder = Recorder(Path(spec.folder), [])
-    asked = Watches(spec, recorder)
-    jobs = [watch(stopping), _write(recorder), _sample(spec, recorder), asked.run(), follow(spec.book, asked.turn)]
+    watches = Watches(spec, recorder)
+    jobs = [
+        watch(stopping),
+        _write(recorder),
+        _sample_cpu(spec, recorder),
+        watches.run(),
+        follow(spec.book, watches.turn),
+    ]
     if spec.shares_cores:  # otherwise this machine says nothing about that of the servers
-        jobs.append(_pace(recorder))
+        jobs.append(_sample_speed(recorder))
     tasks = [asyncio.create_task(job) for job in jobs]
     stopped: asyncio.Task[Any] = asyncio.create_task(stopping.wait())
     # A poller's error is a bug and must be visible, so the first task that fails ends the process.
@@ -53,7 +60,7 @@ async def run(spec: ObserverSpec) -> None:
         await task
 
 
-async def _pace(recorder: Recorder) -> None:
+async def _sample_speed(recorder: Recorder) -> None:
     idle = machine.IdleSampler()
     while True:
         event = machine.sample()
@@ -62,7 +69,7 @@ async def _pace(recorder: Recorder) -> None:
         await asyncio.sleep(PACE_EVERY_S)
 
 
-async def _sample(spec: ObserverSpec, recorder: Recorder) -> None:
+async def _sample_cpu(spec: ObserverSpec, recorder: Recorder) -> None:
     if spec.processes:
         samplers = [kind(spec) for kind in plugins.every("samplers").values()]
         while True:

@@ -1,4 +1,4 @@
-"""Queries the agents on other machines for the CPU and memory use of their instances."""
+"""Samples the CPU and memory use of pods by asking our agent on each node of the cluster."""
 
 from __future__ import annotations
 
@@ -28,22 +28,22 @@ class AgentSampler:
     def sample(self) -> list[Event]:
         """Return a `cpu` event per instance, except on its first sample (the baseline) or if its agent is silent."""
         with ThreadPoolExecutor(len(self._agents) or 1) as pool:
-            return [event for events in pool.map(self._of, self._agents) for event in events]
+            return [event for events in pool.map(self._of_node, self._agents) for event in events]
 
-    def _of(self, node: str) -> list[Event]:
-        pods = self._spec.pods.get(node, [])
+    def _of_node(self, node: str) -> list[Event]:
+        if not (pods := self._spec.pods.get(node)):
+            return []
         try:
-            reply = self._agents[node].ask("cpu", {"pods": pods}, WITHIN_S) if pods else None
+            reply = self._agents[node].ask("cpu", {"pods": pods}, WITHIN_S)
         except PlatformError:
             return []
-        found = []
-        for name, (total, resident) in reply.result.items() if reply else ():
-            now = reply.earliest(reply.replied) if reply else 0
-            at, before = self._before.get(name, (0, 0.0))
-            self._before[name] = (now, total)
-            if at:
+        events, now = [], reply.earliest(reply.replied)
+        for name, (cpu_s, resident) in reply.result.items():
+            then, cpu_s_then = self._before.get(name, (0, 0.0))
+            self._before[name] = (now, cpu_s)
+            if then:
                 # Counters reset after a kill, so a negative difference counts as zero.
-                percent = round(max(0.0, total - before) / ((now - at) / 1e9) * 100, 1)
+                percent = round(max(0.0, cpu_s - cpu_s_then) / ((now - then) / 1e9) * 100, 1)
                 data = {"instance": name, "percent": percent, "rss": resident}
-                found.append(Event(now, "cpu", data | {"component": self._spec.components.get(name, "")}))
-        return found
+                events.append(Event(now, "cpu", data | {"component": self._spec.components.get(name, "")}))
+        return events

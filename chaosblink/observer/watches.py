@@ -1,4 +1,8 @@
-"""Polls each instance, even after its pod was replaced, and records what changed."""
+"""Polls each server for its role, and writes the changes to the round's timeline.
+
+A server that monitors others also reports a view: which server it takes for the leader of each set. A server that comes
+back at another address, as a new pod does, is polled there.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ class Watch:
         self._question = kind.asks(known)
         self._link = self._question.link(instance, known)
         self._interval_s, self._patience_s = 1 / hz, patience_s
-        self._said: dict[str, tuple[object, int]] = {}
+        self._last_recorded: dict[str, tuple[object, int]] = {}
         self._views: set[str] = set()
 
     async def run(self) -> None:
@@ -74,26 +78,27 @@ class Watch:
     def _write(self, asked: int, answer: Answer, down: bool) -> None:
         now = time.monotonic_ns()
         self._views |= set(answer.views)
-        whole = {"component": self._instance.component, "instance": self._instance.name}
-        said: dict[str, object] = {"role": answer.role} if answer.role else {"role": "", "down": down}
+        server = {"component": self._instance.component, "instance": self._instance.name}
+        role: dict[str, object] = {"role": answer.role} if answer.role else {"role": "", "down": down}
         if answer.identity:
-            said["identity"] = answer.identity
-        if self._changed("role", said, now):
-            self._recorder.event(Event(now, "role", {**whole, **said, "asked": asked}))
-        for of in sorted(self._views):
-            sees = answer.views.get(of, "")
-            if self._changed(f"view {of}", sees, now):
-                self._recorder.event(Event(now, "view", {**whole, "of": of, "sees": sees, "asked": asked}))
+            role["identity"] = answer.identity
+        if self._changed("role", role, now):
+            self._recorder.event(Event(now, "role", {**server, **role, "asked": asked}))
+        for watched_set in sorted(self._views):
+            sees = answer.views.get(watched_set, "")
+            if self._changed(f"view {watched_set}", sees, now):
+                self._recorder.event(Event(now, "view", {**server, "of": watched_set, "sees": sees, "asked": asked}))
 
     def _changed(self, what: str, value: object, now: int) -> bool:
-        before, at = self._said.get(what, (None, 0))
+        before, at = self._last_recorded.get(what, (None, 0))
         if before == value and now - at < HEARTBEAT_NS:
             return False
-        self._said[what] = (value, now)
+        self._last_recorded[what] = (value, now)
         return True
 
 
 LOOK_EVERY_S = 1.0
+"""Seconds between two checks for a watch that has crashed."""
 _BACKGROUND_HZ = 0.125
 
 

@@ -1,4 +1,8 @@
-"""Refuses a platform file that disagrees with what its servers report, because the verdicts would be wrong."""
+"""Compares a platform file with what its servers report, before any fault: a wrong file would give wrong verdicts.
+
+`preflight` calls each function for one `kind` of server, which is an entry of the file, and prints the lines that it
+returns. The `service` of an entry is the address through which clients reach the current leader.
+"""
 
 from __future__ import annotations
 
@@ -31,21 +35,21 @@ def troubles(target: FileTarget, kind: str, within: float) -> list[str]:
     """Return what keeps the servers from being redundant. Wait only for troubles that may pass by themselves."""
     servers, began = components.of(target, kind), time.monotonic()
     lasting = "|".join([MISTAKES, *servers.advice().remedies, *(() if in_cluster(target) else (OF_A_START,))])
-    found: list[str] | None = None
+    current: list[str] | None = None
 
     def decided() -> bool:
-        nonlocal found
-        found = servers.troubles()
-        lasts = [
+        nonlocal current
+        current = servers.troubles()
+        permanent = [
             line
-            for line in found
+            for line in current
             if re.search(lasting, line, re.IGNORECASE) and not (in_cluster(target) and re.search(OF_A_START, line))
         ]
-        return not found or (bool(lasts) and time.monotonic() - began >= CONFIRMED_S)
+        return not current or (bool(permanent) and time.monotonic() - began >= CONFIRMED_S)
 
     with suppress(Timeout):
         until(decided, within, f"{kind} is steady", every=1.0)
-        return found or []
+        return current or []
     return servers.troubles()  # one slow answer decides nothing
 
 
@@ -74,7 +78,7 @@ def of_addresses(target: FileTarget, kind: str) -> Iterator[str]:
             yield f"{kind}: {', '.join([first, *others])} have the same address and port, {address}; {remedy}"
     if len(by_address) < 2 or not part.service:
         return
-    owners = [{one.name for one in instances if _is_its_own(target, one, *entrance)} for entrance in part.entrances]
+    owners = [{one.name for one in instances if _dies_with(target, one, *entrance)} for entrance in part.entrances]
     for owner in sorted(set.intersection(*owners)):
         every = ", ".join(f'"{address}"' for address in by_address)
         remedy = "name a proxy or an address that follows the leader"
@@ -82,7 +86,7 @@ def of_addresses(target: FileTarget, kind: str) -> Iterator[str]:
         yield f"{kind}: the service is {owner}'s own address, so it would die with that server; {remedy}"
 
 
-def _is_its_own(target: HostsTarget, instance: Instance, host: str, port: int) -> bool:
+def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) -> bool:
     """Return whether this address of the service dies with the server. Other addresses may move to the next leader."""
     host, server = "127.0.0.1" if host == "localhost" else host, target.server(instance)
     names = {instance.address, server.name.rpartition("@")[2]}
@@ -91,35 +95,37 @@ def _is_its_own(target: HostsTarget, instance: Instance, host: str, port: int) -
         return port == instance.port and host in names
     inspection = server.inspected()
     inner = [int(name.partition("/")[0]) for name in inspection["NetworkSettings"].get("Ports") or {}]
-    outer = {found[1] for each in inner if (found := engine.published(inspection, each))}
-    is_there = host in names or {host, instance.address} <= {"127.0.0.1", "::1"}
-    return host in engine.of_networks(inspection, *engine.ADDRESSES) or (is_there and port in {instance.port, *outer})
+    outer = {published[1] for each in inner if (published := engine.published(inspection, each))}
+    is_same_host = host in names or {host, instance.address} <= {"127.0.0.1", "::1"}
+    return host in engine.of_networks(inspection, *engine.ADDRESSES) or (
+        is_same_host and port in {instance.port, *outer}
+    )
 
 
 def of_members(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
     """Return problems and warnings, if the servers know other members or voters than the file names."""
-    servers, found = components.of(target, kind), Members()
+    servers, members = components.of(target, kind), Members()
     if target.parts.managed:
         return [], []
 
     def settled() -> bool:
-        nonlocal found
+        nonlocal members
         try:
-            found = servers.signs().members(servers)
+            members = servers.signs().members(servers)
         except Exception as error:  # client libraries raise their own types
-            found = Members(unknown=one_line(error))
-        return not (found.problems and found.may_pass)
+            members = Members(unknown=one_line(error))
+        return not (members.problems and members.may_pass)
 
     with suppress(Timeout):
         until(settled, within, f"{kind} knows its members", every=1.0)
-    problems = [f"{kind}: {line}" for line in found.problems]
+    problems = [f"{kind}: {line}" for line in members.problems]
     warnings = (
-        [f"{kind}: it is not known whether the file names every member: {found.unknown}"] if found.unknown else []
+        [f"{kind}: it is not known whether the file names every member: {members.unknown}"] if members.unknown else []
     )
-    if found.may_pass and in_cluster(target):  # pods come and go
+    if members.may_pass and in_cluster(target):  # pods come and go
         problems, warnings = [], warnings + problems
-    if len(found.unlisted) > target.parts[kind].written.get(UNLISTED, 0):
-        known = f"the servers know members that the file does not name: {', '.join(found.unlisted)}"
-        remedy = f"add them, or write `{UNLISTED}: {len(found.unlisted)}` if they never take over"
+    if len(members.unlisted) > target.parts[kind].written.get(UNLISTED, 0):
+        known = f"the servers know members that the file does not name: {', '.join(members.unlisted)}"
+        remedy = f"add them, or write `{UNLISTED}: {len(members.unlisted)}` if they never take over"
         (warnings if in_cluster(target) else problems).append(f"{kind}: {known}; {remedy}")
     return problems, warnings

@@ -1,6 +1,7 @@
-"""Chooses a run's load from the machine and from what is deployed.
+"""Chooses a run's load if the user sets none: as much as the machine's spare cores can easily carry.
 
-Nothing here times the platform, because a slow release must not earn a lighter load.
+Cores are counted as those of a reference machine, so a machine that is twice as slow has half as many. Nothing here
+times the platform, because a slow release must not earn a lighter load.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ LOGINS_PER_SECOND = 6
 LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
 """Locust's requests a second by the spare cores that they need. One process can send each of them."""
 LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
+"""Locust's requests a second without spare cores, and on a machine below `_CORES_FOR_THE_LOW_LOAD`."""
 _CORES_FOR_THE_LOW_LOAD = 0.5
 _CORES_FOR_A_BOOT = 4
 """A lost node of kind boots again with all its pods, which fills fewer cores than these under the usual load."""
@@ -45,33 +47,33 @@ def of(target: Target, loses_a_node: bool = False) -> Rates:
     if not (names.in_pod() or any(map(target.whereabouts, target.instances()))):
         return rates.chosen(costs, None, target.settings)
 
-    slow, needs = slowness(target), extras.of(target).cores_under_load()
+    slow, platform_cores = slowness(target), extras.of(target).cores_under_load()
     node_cores = psutil.cpu_count() or 1
     cores = (node_cores if names.in_pod() else allowed_cores()) / slow  # a pod's CPU limit is not that of the servers
-    spare = cores - (needs and needs + LOGINS_PER_SECOND * hash_ms / 1000)
+    spare = cores - (platform_cores + LOGINS_PER_SECOND * hash_ms / 1000 if platform_cores else 0)
     if names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
         spare = min(spare - KUBERNETES_CORES, allowed_cores() / slow, rates.ROUND_CORES)
-    found = rates.chosen(costs, round(max(0.0, spare), 2), target.settings)
-    if not needs or found.given.keys() & {"users", "logins"}:
-        return found
+    chosen = rates.chosen(costs, round(max(0.0, spare), 2), target.settings)
+    if not platform_cores or chosen.given.keys() & {"users", "logins"}:
+        return chosen
     boots_here = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
-    return _with_arrivals(found, cores, hash_ms, boots_here)
+    return _with_arrivals(chosen, cores, hash_ms, boots_here)
 
 
-def _with_arrivals(found: Rates, cores: float, hash_ms: float, boots_here: bool) -> Rates:
-    """Return the rates with people who arrive. Locust keeps its users if even the low load is too many hashes."""
+def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boots_here: bool) -> Rates:
+    """Let Locust's people arrive at a fixed rate, unless even the low load would need too many password hashes."""
     if hash_ms * LOW_LOAD / rates.USUAL_LOAD > _COSTLIEST_HASH_MS:
-        return found
-    fitting = next((load for needed, load in LOADS.items() if (found.spare_cores or 0) >= needed), LOW_LOAD)
-    limits = [
-        (hash_ms > _COSTLIEST_HASH_MS, LOW_LOAD, "the password hash is costly"),
-        (boots_here, LOW_LOAD, "a lost node boots again on the same cores"),
-        ("pace" in found.given, rates.USUAL_LOAD, ""),
-        (cores < _CORES_FOR_THE_LOW_LOAD, LOWEST_LOAD, rates.NO_CPU),
-        (True, fitting, rates.NO_CPU),
-    ]
-    load, why = next((load, why) for applies, load, why in limits if applies)
-    return replace(found, people=load, lowered_because=why if load < rates.USUAL_LOAD else "")
+        return chosen
+    fitting = next((load for needed, load in LOADS.items() if (chosen.spare_cores or 0) >= needed), LOW_LOAD)
+    if hash_ms > _COSTLIEST_HASH_MS:
+        load, why = LOW_LOAD, "the password hash is costly"
+    elif boots_here:
+        load, why = LOW_LOAD, "a lost node boots again on the same cores"
+    elif "pace" in chosen.given:
+        load, why = rates.USUAL_LOAD, ""
+    else:
+        load, why = LOWEST_LOAD if cores < _CORES_FOR_THE_LOW_LOAD else fitting, rates.NO_CPU
+    return replace(chosen, people=load, lowered_because=why if load < rates.USUAL_LOAD else "")
 
 
 def slowness(target: Target) -> float:

@@ -1,4 +1,8 @@
-"""What a run does for the test that started it: it ends with pytest, and keeps its fault during the test's block."""
+"""The side of a run that talks to the pytest process which started it through the `chaos` fixture.
+
+The run ends if pytest dies. It also keeps its fault active while the test is inside a `with chaos.during(...)` block.
+The two processes signal each other with files in a shared folder.
+"""
 
 from __future__ import annotations
 

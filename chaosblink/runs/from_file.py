@@ -1,7 +1,8 @@
-"""`run`, `check` and `rollback` with `--platform FILE`.
+"""Carries out the commands `run`, `check` and `rollback` for a platform file, which describes the user's own servers.
 
-Servers outside a cluster are tested from this machine. For a cluster, `from_job` starts the same command in a pod; it
-is imported on demand, because a cluster's client takes half a second of CPU.
+`parts` are the file's entries, by kind of server. Servers outside a cluster are tested from this machine. For a
+cluster, `from_job` starts the same command in a pod, which then comes here again. That module is imported on demand,
+because a cluster's client takes half a second of CPU.
 """
 
 from __future__ import annotations
@@ -56,16 +57,14 @@ def table(file: Path, everything: bool = True) -> str:
     parts = platform_file.read(file)
     target = None if parts.in_cluster else HostsTarget.of(file, usable(parts))
     offered = resolver.offered(parts, target, lambda _: None)
-    rows, rest = (
-        {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible},
-        offered.refusals,
-    )
+    rows = {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible}
+    refused = offered.refusals
     absent = {each.name: each.component for each in offered.experiments if each.component not in (*parts, SERVERS)}
-    rows |= {name: why for name, why in rest.items() if everything and name not in absent}
+    rows |= {name: why for name, why in refused.items() if everything and name not in absent}
     lines = [f"{name:{max(map(len, rows))}}  {text}" for name, text in rows.items()]
-    if rest and not everything:
-        lines.append(f"{len(rest)} more cannot be run with this file; add --all to see why")
-    elif left_out := [absent[name] for name in rest if name in absent]:
+    if refused and not everything:
+        lines.append(f"{len(refused)} more cannot be run with this file; add --all to see why")
+    elif left_out := [absent[name] for name in refused if name in absent]:
         kinds = ", ".join(sorted(set(filter(None, left_out))))
         lines.append(f"{len(left_out)} more are for components that the platform file lacks: {kinds}")
     return "\n".join(lines)
@@ -95,7 +94,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
 
         return from_job.run(name, file, parts, chosen, options, progress, earlier)
     if parts.in_cluster:
-        return _tried_and_run(_of_this_pod(name), chosen, options, progress, earlier)
+        return _check_and_run(_target_in_pod(name), chosen, options, progress, earlier)
     if (system := platform.system()) != "Linux":
         raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
     run_folder.check_parent()
@@ -104,7 +103,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         if injects:
             consent.obtain(target, yes, _longest_ttl(chosen), _kinds_of_fault(chosen))
         resolver.insist(chosen, target, options)
-        return _tried_and_run(target, chosen, options, progress, earlier)
+        return _check_and_run(target, chosen, options, progress, earlier)
 
 
 def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
@@ -121,7 +120,7 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
         return from_job.check(name, file, parts, progress, yes)
     if not parts.in_cluster:
         consent.to_requests(parts, state_of(file), yes)
-    with nullcontext(_of_this_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
+    with nullcontext(_target_in_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
         default = resolver.choose(Options(), target.parts).possible
         with scratch.renewed(target), target.hold(), passwords.tried_once():
             preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
@@ -140,17 +139,17 @@ def rollback(name: str, file: Path) -> int:
         from chaosblink.runs import from_job
 
         return from_job.rollback(name, file, parts)
-    in_use = nullcontext(_of_this_pod(name)) if parts.in_cluster else _held(file, usable(parts), {})
+    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _held(file, usable(parts), {})
     with in_use as target, target.hold(), scratch.renewed(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.noted(target)
         with passwords.tried_once():
             left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
-        still = ledger.read(target.state)
-    gone = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in still)
+        remaining = ledger.read(target.state)
+    gone = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in remaining)
     if gone or not notes:
         click.echo("\n".join(gone) or "no scratch data was left")
-    for note in (each for each in still if not each.is_on(target)):
+    for note in (each for each in remaining if not each.is_on(target)):
         click.echo(f"warning: {scratch.elsewhere(note)}")
     refuse(f"could not remove {line}" for line in left)
     return 0
@@ -175,7 +174,7 @@ def _needs_a_job(parts: Parts) -> bool:
     return parts.in_cluster and not names.in_pod()
 
 
-def _of_this_pod(name: str) -> FileTarget:
+def _target_in_pod(name: str) -> FileTarget:
     target = open_target(name)
     assert isinstance(target, FileTarget)
     return target
@@ -237,7 +236,7 @@ def _subject(parts: Parts) -> str:
     return f"your {titles[0] if len(titles) == 1 else 'platform'}"
 
 
-def _tried_and_run(
+def _check_and_run(
     target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
 ) -> int:
     """Try every account and apply the rules, then run the rounds and judge them.

@@ -1,4 +1,8 @@
-"""`run`, `check` and `rollback` for a platform file in a cluster: each starts a Job with the same command."""
+"""`run`, `check` and `rollback` for a platform file whose servers are in a Kubernetes cluster.
+
+Our clients must run inside the cluster. So each command checks the rights that `chaosblink allow` has granted, packs
+the user's files, and starts a Job that runs the same command.
+"""
 
 from __future__ import annotations
 
@@ -65,8 +69,8 @@ def run(
     run_folder.check_parent()
     folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     if options.experiments:
-        there = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
-        options = replace(options, experiments=there)
+        in_pod = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
+        options = replace(options, experiments=in_pod)
     files[GRANTED] = " ".join(granted).encode()
     files |= {} if with_rules and rule_verdicts.are_wanted() else {WITHOUT_RULES: b""}
     arguments = [f"--name={file.stem}", *options.arguments(), *(["--verbose"] if is_verbose() else [])]

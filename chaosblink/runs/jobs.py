@@ -45,9 +45,9 @@ def follow(
 
 def fetch(api: Api, image: str, beginning: str, progress: Progress) -> list[Path]:
     """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
-    with reader(api, image) as found:
-        chosen = [run for run in found.runs() if run.startswith(beginning)]
-        brought = [found.bring(run, run_folder.RUNS) for run in chosen]
+    with reader(api, image) as volume:
+        chosen = [run for run in volume.runs() if run.startswith(beginning)]
+        brought = [volume.bring(run, run_folder.RUNS) for run in chosen]
     for place in brought:
         progress(f"run folder: {place}")
     return brought

@@ -1,6 +1,7 @@
-"""Records scratch data on the runs' volume before clients write it, so that a later command can clean up after a kill.
+"""Notes on disk which test data our clients are about to write, so that a later command can remove it after a crash.
 
-Only the run that holds the platform reads or writes these notes, so no note belongs to another live run.
+There is one JSON file for each store and client process. `scratch` removes the data, and then the note. Only the run
+that holds the platform reads or writes these notes, so no note belongs to another live run.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Finds the files that a user's locustfile needs, and tries it for a few seconds before a run."""
+"""Finds the files that a user's own locustfile needs in a pod, and tries it for a few seconds before a run.
+
+`trial` is what `loadtests/own_load.py` saw in those seconds: successes and failures by request, errors, and settings.
+"""
 
 from __future__ import annotations
 
@@ -42,16 +45,16 @@ def files(locustfile: Path) -> dict[str, bytes]:
 
     Raise FileError if a module is not valid Python.
     """
-    folder, found, unread = locustfile.parent, {LOCUSTFILE: text_files.read_text(locustfile).encode()}, [locustfile]
+    folder, contents, unread = locustfile.parent, {LOCUSTFILE: text_files.read_text(locustfile).encode()}, [locustfile]
     while unread:
-        for each in _named(unread.pop(), folder):
+        for each in _files_used_by(unread.pop(), folder):
             name = each.relative_to(folder).as_posix()
             if name.partition("/")[0] in TAKEN:
                 raise FileError(f"{each}: the run has a file of that name; rename it")
-            if name not in found:
-                found[name] = _content(each)
+            if name not in contents:
+                contents[name] = _content(each)
                 unread += [each] if each.suffix == ".py" else []
-    return found
+    return contents
 
 
 def _content(file: Path) -> bytes:
@@ -61,7 +64,7 @@ def _content(file: Path) -> bytes:
         raise FileError(f"{file}, which the locustfile names, cannot be read: {error.strerror}") from None
 
 
-def _named(source: Path, folder: Path) -> Iterator[Path]:
+def _files_used_by(source: Path, folder: Path) -> Iterator[Path]:
     """Yield the files below `folder` that a module imports or names in a string."""
     try:
         nodes = list(ast.walk(ast.parse(text_files.read_text(source), str(source))))
@@ -90,8 +93,9 @@ def _path_in(node: ast.AST) -> str:
     """Return the relative path in a string, or in an expression like `HERE / "data" / "users.csv"`; else empty."""
     if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div) and (last := _path_in(node.right)):
         return str(Path(_path_in(node.left), last))
-    is_text = isinstance(node, ast.Constant) and isinstance(node.value, str)
-    return str(getattr(node, "value", "")) if is_text and not str(getattr(node, "value", "")).startswith("/") else ""
+    if isinstance(node, ast.Constant) and isinstance(node.value, str) and not node.value.startswith("/"):
+        return node.value
+    return ""
 
 
 def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
@@ -103,45 +107,45 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
                 load.wait(ENDS_WITHIN_S)
             except subprocess.TimeoutExpired:
                 return [f"locustfile: it blocks Locust for {ENDS_WITHIN_S:g} s; run it with `locust` to see why"]
-        seen = json.loads(result.read_text()) if result.exists() else {}
+        trial = json.loads(result.read_text()) if result.exists() else {}
         if "No User class found" in log.read_text(errors="replace"):
             return ["locustfile: it has no user class; add one that inherits from HttpUser"]
-    if problem := _problem(seen):
+    if problem := _problem(trial):
         return [f"locustfile: {problem}"]
-    progress(f"locustfile: {sum(seen['succeeded'].values())} requests succeeded")
-    for note in _notes(seen, bound_s):
+    progress(f"locustfile: {sum(trial['succeeded'].values())} requests succeeded")
+    for note in _notes(trial, bound_s):
         progress(f"warning: locustfile: {note}")
     return []
 
 
-def _problem(seen: dict[str, Any]) -> str:
-    if seen.get("errors") and not (seen["succeeded"] and seen.get("users")):
-        error = seen["errors"][0]
+def _problem(trial: dict[str, Any]) -> str:
+    if trial.get("errors") and not (trial["succeeded"] and trial.get("users")):
+        error = trial["errors"][0]
         return "; ".join([error, *(remedy for text, remedy in REMEDIES.items() if text in error)])
-    if seen.get("failed") and not seen["succeeded"]:
-        return f"every request failed: {_only_failed(seen)}"
-    if not seen.get("users"):
+    if trial.get("failed") and not trial["succeeded"]:
+        return f"every request failed: {_only_failed(trial)}"
+    if not trial.get("users"):
         return "Locust or its users stop by themselves; they must go on until the run ends them"
-    return "" if seen["succeeded"] else "it made no request that Locust counts; use self.client in a task"
+    return "" if trial["succeeded"] else "it made no request that Locust counts; use self.client in a task"
 
 
-def _only_failed(seen: dict[str, Any]) -> str:
-    return names([f"{name!a} ({why})" for name, why in seen["failed"].items() if name not in seen["succeeded"]])
+def _only_failed(trial: dict[str, Any]) -> str:
+    return names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
 
 
-def _notes(seen: dict[str, Any], bound_s: float) -> Iterator[str]:
+def _notes(trial: dict[str, Any], bound_s: float) -> Iterator[str]:
     users = f"a run has {locust.USERS} users"
-    if seen["shape"]:
-        yield f"the load shape {seen['shape']} is ignored, because {users}"
-    if seen["fixed_count"] > locust.USERS:
-        yield f"fixed_count asks for {seen['fixed_count']} users, but {users}"
-    if seen["left_out"]:
-        yield f"{names(seen['left_out'])} will not run, because {users}; move the tasks into another class"
-    if failed := _only_failed(seen):
+    if trial["shape"]:
+        yield f"the load shape {trial['shape']} is ignored, because {users}"
+    if trial["fixed_count"] > locust.USERS:
+        yield f"fixed_count asks for {trial['fixed_count']} users, but {users}"
+    if trial["left_out"]:
+        yield f"{names(trial['left_out'])} will not run, because {users}; move the tasks into another class"
+    if failed := _only_failed(trial):
         yield f"these requests fail without a fault: {failed}"
-    if seen["errors"]:
-        yield f"a task fails without a fault: {seen['errors'][0]}"
-    if seen["think_s"] >= bound_s:
-        yield f"users pause for up to {seen['think_s']:.0f} s and may miss an outage of {bound_s:g} s; lower wait_time"
-    if not seen["think_s"]:
+    if trial["errors"]:
+        yield f"a task fails without a fault: {trial['errors'][0]}"
+    if trial["think_s"] >= bound_s:
+        yield f"users pause for up to {trial['think_s']:.0f} s and may miss an outage of {bound_s:g} s; lower wait_time"
+    if not trial["think_s"]:
         yield "users send requests without a pause; set wait_time unless you want that load"

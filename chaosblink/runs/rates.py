@@ -1,4 +1,10 @@
-"""The rates of a run's clients, as run.json keeps them."""
+"""Computes how often a run's clients send requests, and explains that choice in the report.
+
+A path is one kind of client, such as `login`, with a usual interval between its operations. The pace (1, 2 or 4)
+stretches all intervals on a machine with few spare cores. Beside the paths, Locust sends logins: either a few `users`
+who wait for each answer, or `people` who arrive at a fixed rate. The platform's settings, `--load` and a baseline run
+can each override the choice.
+"""
 
 from __future__ import annotations
 
@@ -128,6 +134,7 @@ class Rates:
         return [replace(one, interval_ms=one.interval_ms * self._factor(one), loaded=one.path in own) for one in paths]
 
     def _factor(self, path: PathSpec) -> float:
+        """Return the factor on a path's usual interval. One that checks a password is slowed as much as the logins."""
         pace = min(self.pace, HALF) if path.patient else _paced(path.interval_ms, self.pace)
         if (kind := kind_of_path(path.path)) and kind.checks_a_password:
             login = self.paths.get(LOGIN)
@@ -182,11 +189,15 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
 
 
 def like(baseline: Mapping[str, str], own: Rates) -> Rates:
-    """Return `own` with the rates that a baseline's figures state. Those that the user has set stay as they are."""
+    """Return `own` with the rates of a baseline run, so that the two can be compared. The user's own settings stay.
+
+    `baseline` has each rate in the words of its report, such as `every 200 ms`.
+    """
 
     def stated(name: str, pattern: str, usual: float) -> float:
-        found = re.fullmatch(pattern.replace("N", r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"), baseline.get(name, ""))
-        return float(found[1]) if found else usual
+        """Return the number that stands for N in the baseline's words about a rate, or else `usual`."""
+        match = re.fullmatch(pattern.replace("N", r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"), baseline.get(name, ""))
+        return float(match[1]) if match else usual
 
     paths = {
         path: rate
@@ -195,29 +206,30 @@ def like(baseline: Mapping[str, str], own: Rates) -> Rates:
         for path, rate in own.paths.items()
     }
     pace = int(own.given.get("pace", stated("pace", "([124])", own.pace)))
-    found = replace(own, paths=paths, pace=pace, think_s=_think_s(paths), from_baseline=True)
+    rates = replace(own, paths=paths, pace=pace, think_s=_think_s(paths), from_baseline=True)
     if "users" in own.given:
-        return found
+        return rates
     if users := stated(LOCUST, "N", 0):
-        return replace(found, users=int(users), people=0.0)
+        return replace(rates, users=int(users), people=0.0)
     if not (load := min(stated(LOCUST, "arriving with N requests a second", 0), MOST_LOAD)):
-        return found
+        return rates
     if own.people:
-        return replace(found, people=load)
-    return found.under(load) if own.loaded and "requests" not in own.given else found
+        return replace(rates, people=load)
+    return rates.under(load) if own.loaded and "requests" not in own.given else rates
 
 
 def share_in(baseline: Mapping[str, str]) -> str | None:
     """Return a baseline's `--load` if that was a share of the capacity."""
-    found = re.fullmatch(r"arriving with about ([1-9][0-9]?|100) % of the capacity", baseline.get(LOCUST, ""))
-    return f"{found[1]}%" if found else None
+    match = re.fullmatch(r"arriving with about ([1-9][0-9]?|100) % of the capacity", baseline.get(LOCUST, ""))
+    return f"{match[1]}%" if match else None
 
 
 def read_load(text: str) -> tuple[float, bool]:
     """Return the number in a value of `--load`, and whether it is a percentage; PlatformError if it is unusable."""
-    if found := re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?(%|/s)?", text):
-        number, is_share = float(found[1]), found[2] == "%"
-        if 1 <= number <= 100 if is_share else LEAST_LOAD <= number <= MOST_LOAD:
+    if match := re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?(%|/s)?", text):
+        number, is_share = float(match[1]), match[2] == "%"
+        least, most = (1, 100) if is_share else (LEAST_LOAD, MOST_LOAD)
+        if least <= number <= most:
             return number, is_share
     wanted = f"{LEAST_LOAD} to {MOST_LOAD} requests a second, or 1% to 100% of the capacity"
     raise PlatformError(f"--load takes {wanted}, not {text[:40]!r}")

@@ -1,4 +1,8 @@
-"""Removes the clients' data unless it may stay, and renews the credentials that the clean-up needs."""
+"""Removes the test data (scratch data) that our clients wrote to the user's stores, and reports any that stays.
+
+`ledger` has a note about all such data, also that of a killed run. Removal needs a leader, so it is retried while the
+store recovers. This module also renews the credentials that the clean-up will need.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +34,7 @@ CLEAN_WITHIN_S = 45.0
 PATIENCE_S = 180.0
 """Seconds to wait for a leader that removes the data after an experiment that was not interrupted."""
 TENDED_EVERY_S = 2.0
+"""Seconds between two renewals of credentials, and between two looks at what a store deletes by itself."""
 LEFT_BEHIND = "left_behind.json"
 """The file in a run's folder that lists the scratch data that could not be removed."""
 NEXT_STEP = "`chaosblink rollback --platform FILE` or the next run tries again"
@@ -46,7 +51,7 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
     within = PATIENCE_S
     try:
         with repeated(
-            partial(_watch, target, streams, written), TENDED_EVERY_S, Exception
+            partial(_watch_policies, target, streams, written), TENDED_EVERY_S, Exception
         ):  # client libraries raise any type
             yield written
     except KeyboardInterrupt:
@@ -76,7 +81,7 @@ def _end_sessions(logins: Logins) -> list[str]:
 
 
 def _unseen(written: list[Spec]) -> dict[str, Unseen]:
-    """Return the stores that the last round has lost sight of. To wait for their servers would not help."""
+    """Return the stores that a maintenance has moved or locked us out of. Waiting for their servers would not help."""
     try:
         return dict(json.loads(Path(written[-1].folder, "round.json").read_text())["unseen"])
     except (LookupError, OSError, ValueError):
@@ -179,7 +184,8 @@ def renewed(target: Target) -> Iterator[None]:
         yield
 
 
-def _watch(target: Target, streams: Streams, written: list[Spec]) -> None:
+def _watch_policies(target: Target, streams: Streams, written: list[Spec]) -> None:
+    """Let each store record what its own policy removes, such as evictions, so that this does not count as loss."""
     for spec in (each for each in (*written[-1:], streams.spec) if each and Path(each.folder).exists()):
         now = replace(spec, instances=target.instances())
         for name in stores.written_to(now):

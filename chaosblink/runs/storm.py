@@ -1,4 +1,4 @@
-"""The action of a storm: inject each wave, undo it, and wait until the platform has recovered."""
+"""The Chaos Toolkit action of a storm: injects each wave of random faults, undoes it, and waits for the recovery."""
 
 from __future__ import annotations
 
@@ -57,10 +57,10 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
     finally:
         rollback(target)
     hit = victims_of(target)
-    beside = [name for name in target.components() if name not in hit and store_for(name) in hit]
-    if (amiss := probes.steady([*hit, *beside], recovers_within)) is not True:
-        mark("mark", {"text": amiss, "recovered": False})
-        raise ActivityFailed(f"after wave {wave.number}: {amiss}")
+    dependents = [name for name in target.components() if name not in hit and store_for(name) in hit]
+    if (problem := probes.steady([*hit, *dependents], recovers_within)) is not True:
+        mark("mark", {"text": problem, "recovered": False})
+        raise ActivityFailed(f"after wave {wave.number}: {problem}")
     mark("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})
     login = rates.of_run(Path(os.environ[ROUND]).parents[1]).paths.get(rates.LOGIN) if ROUND in os.environ else None
     _pause(max(CALM_S, IN_A_ROW * login.interval_ms / 1000 if login else 0))

@@ -1,4 +1,7 @@
-"""Chaos Toolkit steps that take away any servers of a platform file: one, a group, or all on one machine."""
+"""The Chaos Toolkit steps of the experiments that look for a single point of failure (`experiments/single_points.py`).
+
+They take away one server of a platform file, a group, or all on one machine; wait; and record that these stayed away.
+"""
 
 from __future__ import annotations
 
@@ -66,8 +69,8 @@ def still_away(planned_s: float) -> list[str]:
             fault = driver.of(target, entry.fault, entry.arguments)
             for victim in entry.victims:
                 (away if fault.residue([victim]) else back).add(victim.instance)
-    mark(STILL_AWAY, {"victims": (found := sorted(away - back)), "planned_s": planned_s})
-    return found
+    mark(STILL_AWAY, {"victims": (victims := sorted(away - back)), "planned_s": planned_s})
+    return victims
 
 
 def _machine(target: Target, instance: Instance) -> str:

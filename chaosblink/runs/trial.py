@@ -1,4 +1,4 @@
-"""Runs a few operations outside a round, and removes what they wrote."""
+"""Tries a platform's client paths outside a round, as the search for a load needs, and removes what they wrote."""
 
 from __future__ import annotations
 
@@ -58,11 +58,11 @@ def name(path: PathSpec) -> str:
     return rates.for_all_sets(path.path) if stores.is_store(store_of(path.path)) else path.path
 
 
-async def is_served(told: Spec, path: PathSpec) -> bool:
+async def is_served(spec: Spec, path: PathSpec) -> bool:
     """Return whether most of a few operations succeed."""
-    recorder = Recorder(Path(told.folder), [path.path])
+    recorder = Recorder(Path(spec.folder), [path.path])
     try:
-        client = path_of(told, path)
+        client = path_of(spec, path)
     except (OSError, ValueError):  # the first round reports what this client lacks
         return False
     await OneAtATime(path, client, recorder, "trial").sample()

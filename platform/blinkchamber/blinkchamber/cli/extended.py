@@ -135,7 +135,7 @@ def report(run: Path, **options: Any) -> None:
     """The folder of `load --find-knee` gets its page again."""
     from blinkchamber.load import load_page
 
-    if (run / load_page.KNEE).exists():
+    if (run / load_page.KNEE_FILE).exists():
         click.echo(load_page.render(run_commands.folder_for_report(run)))
     else:
         _engine(run_commands.report, run=run, **options)

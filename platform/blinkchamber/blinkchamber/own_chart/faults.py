@@ -49,7 +49,7 @@ def check_choice(options: Options, plan: Plan, corrections: Json) -> None:
 
 def _names_servers(said: str, kinds: set[str], corrections: Json) -> bool:
     """Return whether a name may be that of an experiment which only the complete platform file defines."""
-    subject, way = single_points._split(said)
+    subject, way = single_points.split_name(said)
     own = [name for entry in corrections.values() if isinstance(entry, dict) for name in entry]
     is_node = subject.endswith("-node") and subject.partition("-")[0] in kinds
     return bool(way and (is_node or subject in own or subject.startswith(f"{single_points.ONE}-")))

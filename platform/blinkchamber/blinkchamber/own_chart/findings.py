@@ -25,10 +25,10 @@ SETTLES_WITHIN_S = 45.0
 
 def conformance(name: str, file: Path) -> Readiness:
     """Read the servers until no rule is broken or the time is up, and return the last reading."""
-    readings = list(conformance_command._read(name, file))
+    readings = list(conformance_command.read_clusters(name, file))
 
     def holds() -> bool:
-        readings.extend(conformance_command._read(name, file))
+        readings.extend(conformance_command.read_clusters(name, file))
         return readings[-1].status not in (FAIL, UNKNOWN)
 
     if readings[-1].status in (FAIL, UNKNOWN):
