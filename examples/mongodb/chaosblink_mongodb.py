@@ -33,16 +33,16 @@ def connect(instance: Instance, service: Service, timeout_s: float) -> MongoClie
 
 def role(client: MongoClient[Any]) -> Answer:
     """A primary has the id of its election, which is also in each of its acknowledgements."""
-    told = client.admin.command("hello")
-    if told["isWritablePrimary"]:
-        return Answer("primary", identity=str(told["electionId"]))
-    return Answer("secondary" if told["secondary"] else "recovering", attached="primary" in told)
+    hello = client.admin.command("hello")
+    if hello["isWritablePrimary"]:
+        return Answer("primary", identity=str(hello["electionId"]))
+    return Answer("secondary" if hello["secondary"] else "recovering", attached="primary" in hello)
 
 
 def last_write(client: MongoClient[Any]) -> Position:
     """Each term is a log of its own, because an old primary's last writes may be rolled back."""
-    told = client.admin.command("hello")["lastWrite"]["opTime"]
-    return Position(told["ts"].time << 32 | told["ts"].inc, str(told["t"]))
+    op_time = client.admin.command("hello")["lastWrite"]["opTime"]
+    return Position(op_time["ts"].time << 32 | op_time["ts"].inc, str(op_time["t"]))
 
 
 class Keys(Entry):

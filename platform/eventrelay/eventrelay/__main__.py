@@ -38,11 +38,11 @@ def main() -> None:
         signal.signal(number, lambda *_: stopping.set())
     status = Status(settings)
     server = serve(status)
-    made(program, settings, status).run(stopping)
+    create_program(program, settings, status).run(stopping)
     server.shutdown()
 
 
-def made(program: str, settings: Settings, status: Status) -> Relay | Delivery:
+def create_program(program: str, settings: Settings, status: Status) -> Relay | Delivery:
     """Return the program, not connected yet."""
     dial, client = partial(connect.postgresql, settings), connect.redis(settings)
     if program == "relay":

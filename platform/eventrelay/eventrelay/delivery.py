@@ -17,8 +17,9 @@ from eventrelay.status import Status
 
 log = logging.getLogger("eventrelay")
 
-AGAIN_AFTER_S = 0.25
+RETRY_AFTER_S = 0.25
 KEPT_S = 7 * 24 * 3600.0
+"""Seconds for which deliveries and their ids are kept."""
 FORGET_EVERY_S = 3600.0
 
 # No unique constraint, so that an event that is processed twice shows up twice.
@@ -34,7 +35,7 @@ _WRITE = """
 INSERT INTO events_delivered (queue, id, name, aggregate_id, "position")
 SELECT %(queue)s, id, name, aggregate_id, "position"
 FROM unnest(%(ids)s::text[], %(names)s::text[], %(aggregates)s::text[], %(positions)s::numeric[]) WITH ORDINALITY
-AS told (id, name, aggregate_id, "position", place) ORDER BY place
+AS given (id, name, aggregate_id, "position", place) ORDER BY place
 """
 _FORGET = "DELETE FROM events_delivered WHERE delivered_at < now() - make_interval(secs => %s)"
 
@@ -54,7 +55,7 @@ class Delivery:
 
     def turn(self) -> float:
         """Process one element, if there is one, and return the seconds until the next turn."""
-        connection = self._live()
+        connection = self._connected()
         taken = self._consumer.take()
         if taken:
             self._work(connection, taken)
@@ -77,7 +78,7 @@ class Delivery:
         metrics.DELIVERED.labels(taken.queue).inc(len(fresh))
         metrics.DUPLICATES.labels(taken.queue).inc(len(events) - len(fresh))
 
-    def _live(self) -> Connection:
+    def _connected(self) -> Connection:
         """Return the open connection, or a new one after creating missing tables."""
         if self._connection is None:
             connection = self._connect()
@@ -99,7 +100,7 @@ class Delivery:
                 self._connection = None
         except (RedisError, OSError) as error:
             self._status.failed("redis", error)
-        return AGAIN_AFTER_S
+        return RETRY_AFTER_S
 
 
 def prepare(connection: Connection) -> None:

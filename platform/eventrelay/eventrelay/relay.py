@@ -1,4 +1,8 @@
-"""The relay: one of two is active, reads new events from the store and appends them to the lists in batches."""
+"""The relay's main loop: reads new events from ZITADEL's database, and appends them to the Redis lists in batches.
+
+Several relays run, and the one with the lease in Redis is active. The cursor, also in Redis, marks the last event that
+was sent. The horizon is the position below which no open transaction can still add an event (source.py).
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from eventrelay.table import QUEUES
 
 log = logging.getLogger("eventrelay")
 
-AGAIN_AFTER_S = 0.25
+RETRY_AFTER_S = 0.25
 """Pause before retrying a failed turn (NOREPLICAS, no primary, a lost connection); there is no retry limit."""
 
 
@@ -52,7 +56,9 @@ class Relay:
         metrics.HELD_BACK.set(float(horizon.now - horizon.below))
         if self._cursor is None:
             self._cursor = self._lists.cursor()
-        sent_a_full_batch = self._on_its_clock(self._cursor, horizon) and self._send_what_is_due(self._cursor, horizon)
+        sent_a_full_batch = self._cursor_fits_clock(self._cursor, horizon) and self._send_what_is_due(
+            self._cursor, horizon
+        )
         self._status.good("active")
         return 0.0 if sent_a_full_batch else self._settings.poll_ms / 1000
 
@@ -63,11 +69,11 @@ class Relay:
             self._failed("postgresql", error)
         except (RedisError, OSError, ValueError) as error:
             self._failed("redis", error)
-        return AGAIN_AFTER_S
+        return RETRY_AFTER_S
 
-    def _failed(self, of: str, error: Exception) -> None:
+    def _failed(self, store: str, error: Exception) -> None:
         """Drop the connections and the cursor, because a push may have worked although its answer was lost."""
-        self._status.failed(of, error)
+        self._status.failed(store, error)
         metrics.ACTIVE.set(0)
         self._cursor, self._held_at = None, float("-inf")
         self._source.reset()
@@ -75,19 +81,19 @@ class Relay:
 
     def _stand_by(self) -> float:
         """Return 0 while the lease is ours, else the seconds until the next attempt to take it."""
-        asked = time.monotonic()
-        if asked - self._held_at < self._settings.lease_ms / 3000:
+        now = time.monotonic()
+        if now - self._held_at < self._settings.lease_ms / 3000:  # renew it after a third of its time
             return 0.0
         held = self._lists.hold(self._holder, self._settings.lease_ms)
         for queue, depth in held.depths.items():
             metrics.DEPTH.labels(queue).set(depth)
-        mine = held.holder == self._holder
-        metrics.ACTIVE.set(mine)
-        if mine:
+        is_ours = held.holder == self._holder
+        metrics.ACTIVE.set(is_ours)
+        if is_ours:
             if self._status.role != "active":
                 log.info("active: the lease is ours")
                 self._cursor = None
-            self._held_at = asked
+            self._held_at = now
             return 0.0
         if self._status.role != "standby":
             log.info("standby: %s is active", held.holder.partition("@")[0])
@@ -98,7 +104,7 @@ class Relay:
         self._status.good("standby")
         return min(self._settings.ask_ms, held.remaining_ms + 5) / 1000
 
-    def _on_its_clock(self, cursor: Cursor, horizon: Horizon) -> bool:
+    def _cursor_fits_clock(self, cursor: Cursor, horizon: Horizon) -> bool:
         """Return whether the cursor is from the current primary's clock; if not, set it back first."""
         latest, self._latest = self._latest, horizon.now
         if cursor == START:
@@ -130,11 +136,11 @@ class Relay:
     def _send(self, cursor: Cursor, events: list[Event], timeline: int) -> bool:
         queues = {queue: [event for event in events if list_of(event) == queue] for queue in QUEUES}
         last = Cursor(timeline, Decimal(events[-1].position), events[-1].order)
-        elements = {queue: _elements(mine, self._settings.batch_size) for queue, mine in queues.items()}
+        elements = {queue: _elements(its_events, self._settings.batch_size) for queue, its_events in queues.items()}
         if not self._push(cursor, last, elements):
             return False
-        for queue, mine in queues.items():
-            metrics.SENT.labels(queue).inc(len(mine))
+        for queue, its_events in queues.items():
+            metrics.SENT.labels(queue).inc(len(its_events))
             metrics.BATCHES.labels(queue).inc(len(elements[queue]))
         return True
 

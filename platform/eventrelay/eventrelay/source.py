@@ -94,7 +94,7 @@ class Source:
 
     def horizon(self) -> Horizon:
         """Query the horizon; must be a separate statement before `read`. psycopg.Error if no primary answers."""
-        row = self._live().execute(_HORIZON).fetchone()
+        row = self._connected().execute(_HORIZON).fetchone()
         if row is None:
             raise SourceError("the server did not return its time")
         return Horizon(*row)
@@ -106,7 +106,7 @@ class Source:
         """
         asked = {"position": after.position, "order": after.order, "horizon": horizon.below, "limit": limit}
         try:
-            rows = self._live().execute(_READ, asked).fetchall()
+            rows = self._connected().execute(_READ, asked).fetchall()
         except psycopg.errors.UndefinedTable:
             if after != START:
                 raise
@@ -119,7 +119,7 @@ class Source:
             self._connection.close()
             self._connection = None
 
-    def _live(self) -> Connection:
+    def _connected(self) -> Connection:
         if self._connection is None:
             self._connection = self._connect()
         return self._connection

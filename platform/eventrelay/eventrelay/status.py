@@ -21,7 +21,7 @@ log = logging.getLogger("eventrelay")
 
 STALE_S = 10.0
 """An instance is unhealthy if its last successful turn is older than this."""
-TOLD = ("batch_size", "batch_ms", "poll_ms", "lease_ms", "ask_ms", "deepest", "clock_skew_ms")
+SHOWN_SETTINGS = ("batch_size", "batch_ms", "poll_ms", "lease_ms", "ask_ms", "deepest", "clock_skew_ms")
 """Settings shown in /status: they limit how late an event may be."""
 
 
@@ -40,10 +40,10 @@ class Status:
         """Record a successful turn."""
         self.role, self.trouble, self.good_at = role, "", time.monotonic()
 
-    def failed(self, of: str, error: Exception) -> None:
-        """Record that a turn failed because of PostgreSQL or Redis (`of`); log it if the reason is new."""
-        metrics.ERRORS.labels(of).inc()
-        if (trouble := f"{of}: {one_line(error)}") != self.trouble:
+    def failed(self, store: str, error: Exception) -> None:
+        """Record that a turn failed because of PostgreSQL or Redis (`store`); log it if the reason is new."""
+        metrics.ERRORS.labels(store).inc()
+        if (trouble := f"{store}: {one_line(error)}") != self.trouble:
             log.warning("%s", trouble)
         self.role, self.trouble = "waiting", trouble
 
@@ -52,11 +52,11 @@ class Status:
         """Whether a recent turn succeeded."""
         return time.monotonic() - self.good_at < STALE_S
 
-    def told(self) -> dict[str, Any]:
+    def as_json(self) -> dict[str, Any]:
         """Return the answer to /status."""
-        settings = {name: getattr(self.settings, name) for name in TOLD}
-        said = {"instance": self.settings.instance, "version": __version__, "role": self.role, "healthy": self.healthy}
-        return {**said, "trouble": self.trouble, "settings": settings}
+        settings = {name: getattr(self.settings, name) for name in SHOWN_SETTINGS}
+        state = {"instance": self.settings.instance, "version": __version__, "role": self.role, "healthy": self.healthy}
+        return {**state, "trouble": self.trouble, "settings": settings}
 
 
 class _Server(ThreadingHTTPServer):
@@ -79,7 +79,7 @@ def serve(status: Status) -> ThreadingHTTPServer:
                 case "/healthz":
                     self._answer(200 if status.healthy else 503, "text/plain", (status.trouble or "ok").encode())
                 case "/status":
-                    self._answer(200, "application/json", json.dumps(status.told()).encode())
+                    self._answer(200, "application/json", json.dumps(status.as_json()).encode())
                 case "/metrics":
                     self._answer(200, CONTENT_TYPE_LATEST, generate_latest())
                 case _:

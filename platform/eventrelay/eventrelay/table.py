@@ -1,4 +1,4 @@
-"""Maps each ZITADEL event to one of the owner's events, and that to a list."""
+"""Maps each ZITADEL event to its name in the platform owner's design, and that name to one of three Redis lists."""
 
 from __future__ import annotations
 

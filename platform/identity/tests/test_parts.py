@@ -94,7 +94,7 @@ def test_a_database_that_hangs_while_it_is_prepared_is_retried(monkeypatch: pyte
     async def prepare(*_: Any) -> str:
         attempts.append(1)
         if len(attempts) == 1:
-            await asyncio.Event().wait()
+            await asyncio.Future()  # hangs until it is cancelled
         return "key"
 
     monkeypatch.setattr(schema, "prepare", prepare)

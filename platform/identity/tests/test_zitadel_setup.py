@@ -19,7 +19,7 @@ from standin_servers import Platform
 
 from blinkchamber.chart import secret_files
 from blinkchamber.clients.credentials import PATH
-from blinkchamber.clients.zitadel_setup import Order, Setup, _guest_setup, in_days
+from blinkchamber.clients.zitadel_setup import Order, Setup, guest_setup, in_days
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
@@ -96,8 +96,8 @@ def test_another_chart_gets_test_users_also_at_a_second_attempt(issuer: Issuer, 
     masterkey = Path(platform.nodes[0].environment["MASTERKEY_FILE"]).read_bytes()
     token, names = hmac.digest(masterkey, b"administrator", "sha256").hex(), ["a@shop.test", "b@shop.test"]
     with httpx.Client(base_url=issuer.url, trust_env=False) as client:
-        first, second = (_guest_setup(client, token, 10).run(names, "Password-1", in_days(7)) for _ in range(2))
+        first, second = (guest_setup(client, token, 10).run(names, "Password-1", in_days(7)) for _ in range(2))
         assert first == second
         assert (first["client_id"], first["username"]) == (issuer.client_id, "a@shop.test\nb@shop.test")
         with pytest.raises(PlatformError, match=r"a test user logs in: .*password:400"):
-            _guest_setup(client, token, 0).run(names, "Another-password-1", in_days(7))
+            guest_setup(client, token, 0).run(names, "Another-password-1", in_days(7))

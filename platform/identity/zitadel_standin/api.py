@@ -1,4 +1,7 @@
-"""The v2 API's routes: each handler by REST and by its service's path (Connect, JSON), only for known callers."""
+"""The routes of ZITADEL's v2 API in the stand-in. Each identifies its caller first.
+
+Each handler has a path for Connect, the JSON form of gRPC, and most also have one for REST.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ METHODS: tuple[tuple[str, str, str, Handler], ...] = (
     ("", "", f"{APPLICATION}/GenerateClientSecret", setup_api.client_secret),
     ("", "", f"{USER}/AddPersonalAccessToken", setup_api.personal_token),
 )
-"""By REST, where ZITADEL has one, and by the service's path."""
+"""The REST method and path (empty where ZITADEL has none), the Connect path, and the handler."""
 
 
 def _guarded(path: str, method: str, handler: Handler) -> Route:

@@ -1,4 +1,4 @@
-"""Puts the application together: routes, refusals, and the preparation of the database in the background."""
+"""Builds the stand-in's web application: its routes, its error answers, and the preparation of its database."""
 
 from __future__ import annotations
 
@@ -75,15 +75,15 @@ async def _lifespan(app: Starlette) -> AsyncIterator[None]:
 
 async def prepare_until_done(node: Node) -> None:
     """Retry until the database is prepared; `/debug/ready` answers 412 meanwhile."""
-    said = ""
+    last_reason = ""
     while node.key is None:
         try:
             async with asyncio.timeout(PREPARE_WITHIN):
                 node.key = await schema.prepare(node.database, node.settings)
         except Exception as error:
-            if (why := f"{type(error).__name__}: {one_line(error)}") != said:
+            if (why := f"{type(error).__name__}: {one_line(error)}") != last_reason:
                 log.warning("the database cannot be prepared yet: %s", why)
-                said = why
+                last_reason = why
             await asyncio.sleep(PREPARE_AGAIN_AFTER)
     log.info("ready: bcrypt cost %d", node.settings.bcrypt_cost)
     await asyncio.sleep(GATEWAY_BACK_OFF)
@@ -91,7 +91,7 @@ async def prepare_until_done(node: Node) -> None:
 
 
 async def _refuse(request: Request, error: Exception) -> Response:
-    """A refusal in the shape of the endpoint: OAuth's, Connect's or ZITADEL's REST."""
+    """Answer a refusal in the format of the endpoint: OAuth's, Connect's or ZITADEL's REST."""
     if isinstance(error, OAuthError):
         headers = {"cache-control": "no-store"}
         if error.status == 401:

@@ -33,13 +33,13 @@ REASONS = frozenset(
 )
 """What a login page may answer an application (RFC 6749 section 4.1.2.1, OpenID Connect Core section 3.1.2.6)."""
 
-_ADD = events.telling("""
+_ADD = events.with_events("""
 changed AS (
     INSERT INTO identity.auth_requests (id, client_id, redirect_uri, scope, state, nonce, challenge, hints)
     VALUES (%(id)s, %(client_id)s, %(redirect_uri)s, %(scope)s, %(state)s, %(nonce)s, %(challenge)s, %(hints)s::jsonb)
     RETURNING 'LOGIN' AS creator
 )""")
-_LINK = events.telling("""
+_LINK = events.with_events("""
 changed AS (
     UPDATE identity.auth_requests r
     SET session_id = s.id, user_id = s.user_id, authenticated_at = s.password_checked_at, code = %(code)s,
@@ -50,7 +50,7 @@ changed AS (
       AND (s.expires_at IS NULL OR s.expires_at > now())
     RETURNING r.redirect_uri, r.state, s.user_id AS creator
 )""")
-_FAIL = events.telling("""
+_FAIL = events.with_events("""
 changed AS (
     UPDATE identity.auth_requests SET failed = true WHERE id = %(id)s AND session_id IS NULL AND NOT failed
     RETURNING redirect_uri, state, 'LOGIN' AS creator
@@ -74,8 +74,8 @@ async def authorize(node: Node, query: Mapping[str, str]) -> str:
     if query.get("redirect_uri") not in client["redirect_uris"]:
         raise OAuthError("invalid_request", "redirect_uri is not registered for this client")
     request = _checked(query) | {"id": f"V2_{new_id()}"}
-    told = Event("auth_request", request["id"], "auth_request.added", {"clientID": request["client_id"]})
-    await node.database.change(_ADD, [told], request)
+    event = Event("auth_request", request["id"], "auth_request.added", {"clientID": request["client_id"]})
+    await node.database.change(_ADD, [event], request)
     metrics.AUTH_REQUESTS.inc()
     return str(request["id"])
 
@@ -83,10 +83,10 @@ async def authorize(node: Node, query: Mapping[str, str]) -> str:
 async def show(node: Node, request_id: str) -> dict[str, Any]:
     """Return the auth request for a login page; ApiError if there is none."""
     query = "SELECT id, client_id, redirect_uri, scope, hints, created_at FROM identity.auth_requests WHERE id = %(id)s"
-    found = await node.database.one(query, {"id": request_id})
-    if found is None:
+    row = await node.database.one(query, {"id": request_id})
+    if row is None:
         raise ApiError(errors.NOT_FOUND, "Auth Request does not exist")
-    return found
+    return row
 
 
 async def finish(node: Node, request_id: str, session_id: str, session_token: str) -> tuple[str, DictRow]:
@@ -97,9 +97,9 @@ async def finish(node: Node, request_id: str, session_id: str, session_token: st
     code = new_secret()
     token = fingerprint(session_token)
     row = {"id": request_id, "session": session_id, "token": token, "lifetime": CODE_LIFETIME}
-    told = ("auth_request.session.linked", "auth_request.code.added")
+    event_types = ("auth_request.session.linked", "auth_request.code.added")
     linked = await node.database.change(
-        _LINK, [Event("auth_request", request_id, name) for name in told], row | {"code": fingerprint(code)}
+        _LINK, [Event("auth_request", request_id, name) for name in event_types], row | {"code": fingerprint(code)}
     )
     if linked is None:
         raise await _why_not(node, request_id, session_id, token)
@@ -111,8 +111,8 @@ async def give_up(node: Node, request_id: str, reason: str, description: str) ->
     error = reason.removeprefix(REASON)
     if error not in REASONS:
         raise ApiError(errors.INVALID_ARGUMENT, "error.error is not a reason")
-    told = Event("auth_request", request_id, "auth_request.failed", {"description": description[:LONGEST]})
-    failed = await node.database.change(_FAIL, [told], {"id": request_id})
+    event = Event("auth_request", request_id, "auth_request.failed", {"description": description[:LONGEST]})
+    failed = await node.database.change(_FAIL, [event], {"id": request_id})
     if failed is None:
         raise await _handled(node, request_id) or ApiError(errors.FAILED_PRECONDITION, "already handled")
     metrics.AUTH_FAILURES.labels("given_up").inc()

@@ -1,4 +1,8 @@
-"""Between network and application: checks host and size, names the node, measures time, notices disconnects."""
+"""The middleware around the stand-in's whole application.
+
+It refuses unknown hosts and large requests, names the node in each answer, measures times, and cancels a request whose
+client has disconnected.
+"""
 
 from __future__ import annotations
 

@@ -76,8 +76,9 @@ class Database:
         self._dials = asyncio.Semaphore(settings.pool_size)
         self._idle: deque[_Idle] = deque()
         self._born: dict[Connection, float] = {}
-        self._away, self._door = False, asyncio.Lock()
-        self._late: set[asyncio.Future[None]] = set()
+        """When each open connection was made."""
+        self._away, self._redial_lock = False, asyncio.Lock()
+        self._returning: set[asyncio.Future[None]] = set()
 
     @asynccontextmanager
     async def connection(self) -> AsyncIterator[Connection]:
@@ -103,20 +104,20 @@ class Database:
             async with self.connection() as connection, connection.transaction():
                 return await work(connection)
 
-        return await _repeating(attempt)
+        return await _retry_conflicts(attempt)
 
-    async def change(self, statement: str, told: list[Event], parameters: dict[str, Any]) -> DictRow | None:
-        """Run one `events.telling` statement, which is its own transaction; return its row, None if nothing changed.
+    async def change(self, statement: str, new_events: list[Event], parameters: dict[str, Any]) -> DictRow | None:
+        """Run a statement of `events.with_events` as its own transaction; return its row, None if nothing changed.
 
         Repeated only after a serialization failure or an event sequence taken by another transaction, at most 5 times
         within 15 s, as ZITADEL's event pushes are; a lost connection is the request's failure.
         """
-        given = parameters | events.parameters(told)
+        given = parameters | events.parameters(new_events)
 
         async def attempt() -> DictRow | None:
             return await self.one(statement, given)
 
-        return await _repeating(attempt)
+        return await _retry_conflicts(attempt)
 
     async def one(self, query: str, parameters: dict[str, Any]) -> DictRow | None:
         """Return the first row of one statement outside any transaction, None if there is none; never repeat it."""
@@ -147,7 +148,7 @@ class Database:
             if now - self._born[connection] > self._settings.connection_lifetime:
                 await self._discard(connection)
             elif now - idle.since <= PING_AFTER_IDLE or await _answers(connection):
-                self._count()
+                self._update_gauges()
                 return connection
             else:
                 metrics.CONNECTIONS_LOST.inc()
@@ -166,7 +167,7 @@ class Database:
     async def _dial(self) -> Connection:
         """Open a connection without any timeout that ZITADEL lacks."""
         settings = self._settings
-        async with self._door:
+        async with self._redial_lock:
             if self._away:
                 await asyncio.sleep(REDIAL_AFTER * random.uniform(0.5, 1.5))
         try:
@@ -189,20 +190,21 @@ class Database:
             raise Unavailable(f"the database refused a connection: {one_line(error)}") from None
         self._away = False
         self._born[connection] = time.monotonic()
-        self._count()
+        self._update_gauges()
         return connection
 
     def _keep(self, dialling: asyncio.Future[Connection]) -> None:
+        """Put the connection of a cancelled request into the pool."""
         if not dialling.cancelled() and not dialling.exception():
             task = asyncio.ensure_future(self._give_back(dialling.result()))
-            self._late.add(task)
-            task.add_done_callback(self._late.discard)
+            self._returning.add(task)
+            task.add_done_callback(self._returning.discard)
 
     async def _give_back(self, connection: Connection) -> None:
         usable = not connection.closed and connection.info.transaction_status is TransactionStatus.IDLE
         if usable and len(self._idle) < self._settings.pool_idle:
             self._idle.append(_Idle(connection, time.monotonic()))
-            self._count()
+            self._update_gauges()
             return
         if not usable:
             metrics.CONNECTIONS_LOST.inc()
@@ -211,9 +213,9 @@ class Database:
     async def _discard(self, connection: Connection) -> None:
         self._born.pop(connection, None)
         await connection.close()
-        self._count()
+        self._update_gauges()
 
-    def _count(self) -> None:
+    def _update_gauges(self) -> None:
         _IDLE.set(len(self._idle))
         _BUSY.set(len(self._born) - len(self._idle))
 
@@ -223,8 +225,8 @@ def one_line(error: BaseException) -> str:
     return " ".join(str(error).split())
 
 
-async def _repeating(attempt: Callable[[], Awaitable[T]]) -> T:
-    """Return the attempt's answer; only a conflict has the cost of a retry."""
+async def _retry_conflicts(attempt: Callable[[], Awaitable[T]]) -> T:
+    """Return the result of `attempt`, which is repeated only after a conflict with another transaction."""
     try:
         return await attempt()
     except psycopg.Error as error:

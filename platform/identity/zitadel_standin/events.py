@@ -1,4 +1,7 @@
-"""Writes events into ZITADEL's `eventstore.events2`, in the same statement as the change that they describe."""
+"""Writes events into ZITADEL's `eventstore.events2`, in the same statement as the change that they describe.
+
+The stand-in keeps its state in plain tables, but writes ZITADEL's events too, because the event relay reads them.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ INSTANCE_ID = "310716990375453665"
 ORGANISATION_ID = "310716990375519201"
 """Owner of every user, session and token."""
 
-_TELLING = """
+_WITH_EVENTS = """
 WITH {change},
 clock AS MATERIALIZED (SELECT clock_timestamp() AS at),
 given AS (
@@ -37,8 +40,8 @@ pushed AS (
     ) latest ON true
     RETURNING "sequence", in_tx_order
 )
-SELECT changed.*, clock.at AS told_at, told."sequence" AS told_sequence
-FROM changed, clock, (SELECT "sequence" FROM pushed ORDER BY in_tx_order DESC LIMIT 1) AS told
+SELECT changed.*, clock.at AS event_at, newest."sequence" AS event_sequence
+FROM changed, clock, (SELECT "sequence" FROM pushed ORDER BY in_tx_order DESC LIMIT 1) AS newest
 """
 
 
@@ -52,30 +55,30 @@ class Event:
     payload: dict[str, Any] = field(default_factory=dict)
 
 
-def telling(change: str) -> str:
+def with_events(change: str) -> str:
     """Return a statement that makes a change and writes its events, both or neither, in one round trip.
 
     `change` is a list of common table expressions. The last is named `changed` and returns one row with a column
-    `creator` (the cause of the events), or none, and then no event is written. The result is that row, with `told_at`
-    and `told_sequence` of the last event. Use it once per transaction: (position, in_tx_order) is unique only there.
+    `creator` (the cause of the events), or none, and then no event is written. The result is that row, with `event_at`
+    and `event_sequence` of the last event. Use it once per transaction: (position, in_tx_order) is unique only there.
 
     All events have one clock reading from the insert, as ZITADEL's do since its setup step 81. So a transaction that
     commits late has a position below what a reader may already have seen: readers must lag behind.
     """
-    return _TELLING.format(change=change)
+    return _WITH_EVENTS.format(change=change)
 
 
-JUST_TELL = telling("changed AS (SELECT %(creator)s::text AS creator)")
-"""Events of a change made by other statements of the same transaction, or of no change at all."""
+EVENTS_ONLY = with_events("changed AS (SELECT %(creator)s::text AS creator)")
+"""A statement that writes events without changing anything else."""
 
 
-def parameters(told: list[Event]) -> dict[str, Any]:
-    """Return a `telling` statement's parameters for its events (at least one)."""
+def parameters(events: list[Event]) -> dict[str, Any]:
+    """Return a `with_events` statement's parameters for its events (at least one)."""
     return {
         "instance": INSTANCE_ID,
         "owner": ORGANISATION_ID,
-        "aggregate_types": [event.aggregate_type for event in told],
-        "aggregate_ids": [event.aggregate_id for event in told],
-        "event_types": [event.event_type for event in told],
-        "payloads": [msgspec.json.encode(event.payload).decode() for event in told],
+        "aggregate_types": [event.aggregate_type for event in events],
+        "aggregate_ids": [event.aggregate_id for event in events],
+        "event_types": [event.event_type for event in events],
+        "payloads": [msgspec.json.encode(event.payload).decode() for event in events],
     }

@@ -19,7 +19,7 @@ SELECT id, client_id, redirect_uri, scope, nonce, challenge, session_id, user_id
 FROM identity.auth_requests WHERE code = %(code)s
 """
 # The session must still be there: a code of one that has ended since opens nothing.
-_EXCHANGE = events.telling(
+_EXCHANGE = events.with_events(
     """
 used AS (
     UPDATE identity.auth_requests r SET grant_id = %(id)s WHERE id = %(request)s AND grant_id IS NULL
@@ -34,7 +34,7 @@ granted AS (
 )
 # As with ZITADEL's OIDC session, which holds one access token, a new one replaces the old. The spent refresh token
 # stays until it expires, so that its reuse is noticed.
-_REFRESH = events.telling(
+_REFRESH = events.with_events(
     """
 granted AS (
     UPDATE identity.tokens SET spent_at = now() WHERE token = %(spent)s AND spent_at IS NULL RETURNING grant_id AS id
@@ -42,7 +42,7 @@ granted AS (
 replaced AS (DELETE FROM identity.tokens t USING granted WHERE t.grant_id = granted.id AND t.kind = 'access'),"""
     + tokens.ISSUE
 )
-_MACHINE = events.telling(
+_MACHINE = events.with_events(
     """
 granted AS (
     INSERT INTO identity.grants (id, user_id, client_id, scope, nonce, authenticated_at)
@@ -72,12 +72,12 @@ async def exchange_code(node: Node, client_id: str, code: str, redirect_uri: str
     if not hmac.compare_digest(_challenge(verifier), request["challenge"]):
         raise _invalid_grant("verifier", "code_verifier does not fit")
     grant = request | {"id": f"V2_{new_id()}", "request": request["id"]}
-    told = [
+    new_events = [
         Event("auth_request", request["id"], "auth_request.code.exchanged"),
         Event("oidc_session", grant["id"], "oidc_session.added", {"clientID": client_id}),
     ]
     kinds = ("access", "refresh") if "offline_access" in request["scope"] else ("access",)
-    answer = await tokens.issue(node, _EXCHANGE, grant, told, kinds)
+    answer = await tokens.issue(node, _EXCHANGE, grant, new_events, kinds)
     if answer is None:
         raise await _lost_the_race(node, code)
     return answer
@@ -97,9 +97,9 @@ async def refresh(node: Node, client_id: str, refresh_token: str, scope: str) ->
     asked = list(dict.fromkeys(scope.split()))
     if not set(asked) <= set(grant["scope"]):
         raise OAuthError("invalid_scope", "scope must not exceed what was granted")
-    told = [Event("oidc_session", grant["id"], "oidc_session.refresh_token.renewed")]
+    new_events = [Event("oidc_session", grant["id"], "oidc_session.refresh_token.renewed")]
     spent = {"spent": fingerprint(refresh_token), "narrowed": asked or None}
-    answer = await tokens.issue(node, _REFRESH, grant | spent, told, ("access", "refresh"))
+    answer = await tokens.issue(node, _REFRESH, grant | spent, new_events, ("access", "refresh"))
     if answer is None:
         raise await _reused(node, grant)
     return answer
@@ -117,8 +117,8 @@ async def for_machine(node: Node, user: dict[str, Any], scope: str, proven: list
         "nonce": "",
         "authenticated_at": datetime.datetime.now(datetime.UTC),
     }
-    told = [*proven, Event("oidc_session", grant["id"], "oidc_session.added", {"clientID": user["login_name"]})]
-    answer = await tokens.issue(node, _MACHINE, grant, told, ("access",))
+    new_events = [*proven, Event("oidc_session", grant["id"], "oidc_session.added", {"clientID": user["login_name"]})]
+    answer = await tokens.issue(node, _MACHINE, grant, new_events, ("access",))
     assert answer is not None  # an INSERT of values adds its row or fails
     return answer | ({"scope": " ".join(asked)} if asked else {})
 

@@ -32,8 +32,8 @@ class IdBody(msgspec.Struct, rename="camel"):
 async def add_secret(request: Request, caller: Caller) -> JSONResponse:
     """POST /v2/users/{id}/secret: the only time the secret is shown."""
     caller.require("user.write")
-    secret, told = await machines.set_secret(node_of(request), _id(request, await json_body(request, IdBody)))
-    answer = {"creationDate": told["told_at"].isoformat(), "clientSecret": secret}
+    secret, row = await machines.set_secret(node_of(request), _id(request, await json_body(request, IdBody)))
+    answer = {"creationDate": row["event_at"].isoformat(), "clientSecret": secret}
     return JSONResponse(answer, headers={"cache-control": "no-store"})
 
 
@@ -41,8 +41,8 @@ async def remove_secret(request: Request, caller: Caller) -> JSONResponse:
     """DELETE /v2/users/{id}/secret."""
     caller.require("user.write")
     user_id = _id(request, await json_body(request, IdBody))
-    _, told = await machines.set_secret(node_of(request), user_id, remove=True)
-    return JSONResponse({"deletionDate": told["told_at"].isoformat()})
+    _, row = await machines.set_secret(node_of(request), user_id, remove=True)
+    return JSONResponse({"deletionDate": row["event_at"].isoformat()})
 
 
 async def add_key(request: Request, caller: Caller) -> JSONResponse:
@@ -53,8 +53,8 @@ async def add_key(request: Request, caller: Caller) -> JSONResponse:
     if expires <= datetime.datetime.now(datetime.UTC):
         raise ApiError(errors.INVALID_ARGUMENT, "expirationDate must lie in the future")
     public = machines.decoded_key(body.public_key) if body.public_key else ""
-    key_id, content, told = await machines.add_key(node_of(request), _id(request, body), expires, public)
-    answer = {"creationDate": told["told_at"].isoformat(), "keyId": key_id}
+    key_id, content, row = await machines.add_key(node_of(request), _id(request, body), expires, public)
+    answer = {"creationDate": row["event_at"].isoformat(), "keyId": key_id}
     if content:
         answer["keyContent"] = base64.b64encode(content).decode()
     return JSONResponse(answer, headers={"cache-control": "no-store"})
@@ -65,15 +65,15 @@ async def remove_key(request: Request, caller: Caller) -> JSONResponse:
     caller.require("user.write")
     body = await json_body(request, IdBody)
     key_id = request.path_params.get("key") or body.key_id or ""
-    told = await machines.remove_key(node_of(request), _id(request, body), key_id)
-    return JSONResponse({"deletionDate": told["told_at"].isoformat()})
+    row = await machines.remove_key(node_of(request), _id(request, body), key_id)
+    return JSONResponse({"deletionDate": row["event_at"].isoformat()})
 
 
 def _id(request: Request, body: IdBody) -> str:
     return request.path_params.get("id") or body.user_id or ""
 
 
-_SET_ROLES = events.telling("""
+_SET_ROLES = events.with_events("""
 changed AS (
     UPDATE identity.users SET roles = %(roles)s, changed_at = now()
     WHERE id = %(id)s AND (roles = '{}') = %(adding)s RETURNING id, %(caller)s::text AS creator
@@ -101,26 +101,27 @@ async def create_administrator(request: Request, caller: Caller) -> JSONResponse
     body = await json_body(request, AdministratorBody)
     if not body.roles or not set(body.roles) <= set(ROLES):
         raise ApiError(errors.INVALID_ARGUMENT, f"roles must be some of {', '.join(sorted(ROLES))}")
-    told = Event("instance", INSTANCE_ID, "instance.member.added", {"userId": body.user_id, "roles": body.roles})
-    return JSONResponse({"creationDate": await _changed(request, caller, body, told, body.roles)})
+    event = Event("instance", INSTANCE_ID, "instance.member.added", {"userId": body.user_id, "roles": body.roles})
+    return JSONResponse({"creationDate": await _set_roles(request, caller, body, event, body.roles)})
 
 
 async def delete_administrator(request: Request, caller: Caller) -> JSONResponse:
     """Remove a user's roles on the instance."""
     caller.require("iam.member.delete")
     body = await json_body(request, AdministratorBody)
-    told = Event("instance", INSTANCE_ID, "instance.member.removed", {"userId": body.user_id})
-    return JSONResponse({"deletionDate": await _changed(request, caller, body, told, [])})
+    event = Event("instance", INSTANCE_ID, "instance.member.removed", {"userId": body.user_id})
+    return JSONResponse({"deletionDate": await _set_roles(request, caller, body, event, [])})
 
 
-async def _changed(request: Request, caller: Caller, body: AdministratorBody, told: Event, roles: list[str]) -> str:
+async def _set_roles(request: Request, caller: Caller, body: AdministratorBody, event: Event, roles: list[str]) -> str:
+    """Store a user's roles with their event, and return the time of the change."""
     if not body.resource.instance:
         raise ApiError(errors.INVALID_ARGUMENT, "only resource.instance is supported by the ZITADEL stand-in")
     database = node_of(request).database
     row = {"id": body.user_id, "roles": roles, "adding": bool(roles), "caller": caller.user_id}
-    changed = await database.change(_SET_ROLES, [told], row)
+    changed = await database.change(_SET_ROLES, [event], row)
     if changed is None and await database.one(_EXISTS, row) and roles:
         raise ApiError(errors.ALREADY_EXISTS, "User is an administrator already")
     if changed is None:
         raise ApiError(errors.NOT_FOUND, "User or administrator could not be found")
-    return str(changed["told_at"].isoformat())
+    return str(changed["event_at"].isoformat())

@@ -30,18 +30,18 @@ LEEWAY = 5
 UNKNOWN = passwords.hashed(new_secret(), SECRET_COST)
 """Checked for an unknown machine, so that the answer takes equally long."""
 
-_SECRET = events.telling("""
+_SECRET = events.with_events("""
 changed AS (
     UPDATE identity.users SET secret_hash = %(hash)s, changed_at = now()
     WHERE id = %(id)s AND kind = 'machine' RETURNING id, id AS creator
 )""")
-_KEY = events.telling("""
+_KEY = events.with_events("""
 changed AS (
     INSERT INTO identity.machine_keys (id, user_id, public_key, expires_at)
     SELECT %(key)s, u.id, %(public)s, %(expires)s FROM identity.users u WHERE u.id = %(id)s AND u.kind = 'machine'
     RETURNING id, user_id AS creator
 )""")
-_KEY_AWAY = events.telling("""
+_REMOVE_KEY = events.with_events("""
 changed AS (
     DELETE FROM identity.machine_keys WHERE id = %(key)s AND user_id = %(id)s RETURNING id, user_id AS creator
 )""")
@@ -56,8 +56,8 @@ async def set_secret(node: Node, user_id: str, remove: bool = False) -> tuple[st
     """Set a machine's new secret, or remove it; return the secret, shown only now, and the event. ApiError."""
     secret = new_secret()
     hashed = None if remove else await asyncio.to_thread(passwords.hashed, secret, SECRET_COST)
-    told = Event("user", user_id, f"user.machine.secret.{'removed' if remove else 'set'}")
-    return secret, _changed(await node.database.change(_SECRET, [told], {"id": user_id, "hash": hashed}))
+    event = Event("user", user_id, f"user.machine.secret.{'removed' if remove else 'set'}")
+    return secret, _require_found(await node.database.change(_SECRET, [event], {"id": user_id, "hash": hashed}))
 
 
 async def add_key(
@@ -73,15 +73,15 @@ async def add_key(
         private = pair.as_pem(private=True).decode()
         file = {"type": "serviceaccount", "keyId": key_id, "key": private, "userId": user_id}
         content = msgspec.json.encode(file | {"expirationDate": expires})
-    told = Event("user", user_id, "user.machine.key.added", {"keyId": key_id, "expirationDate": expires.isoformat()})
+    event = Event("user", user_id, "user.machine.key.added", {"keyId": key_id, "expirationDate": expires.isoformat()})
     row = {"id": user_id, "key": key_id, "public": pair.as_pem(private=False).decode(), "expires": expires}
-    return key_id, content, _changed(await node.database.change(_KEY, [told], row))
+    return key_id, content, _require_found(await node.database.change(_KEY, [event], row))
 
 
 async def remove_key(node: Node, user_id: str, key_id: str) -> DictRow:
     """Remove a key; ApiError if the machine has no such key."""
-    told = Event("user", user_id, "user.machine.key.removed", {"keyId": key_id})
-    return _changed(await node.database.change(_KEY_AWAY, [told], {"id": user_id, "key": key_id}))
+    event = Event("user", user_id, "user.machine.key.removed", {"keyId": key_id})
+    return _require_found(await node.database.change(_REMOVE_KEY, [event], {"id": user_id, "key": key_id}))
 
 
 async def by_secret(node: Node, name: str, secret: str) -> tuple[dict[str, Any], list[Event]]:
@@ -92,8 +92,8 @@ async def by_secret(node: Node, name: str, secret: str) -> tuple[dict[str, Any],
         return user, [Event("user", user["id"], "user.machine.secret.check.succeeded")]
     metrics.AUTH_FAILURES.labels("client").inc()
     if user:
-        told = [Event("user", user["id"], "user.machine.secret.check.failed")]
-        await node.database.change(events.JUST_TELL, told, {"creator": user["id"]})
+        failure = [Event("user", user["id"], "user.machine.secret.check.failed")]
+        await node.database.change(events.EVENTS_ONLY, failure, {"creator": user["id"]})
     raise OAuthError("invalid_client", "unknown client or wrong credentials", 401)
 
 
@@ -143,7 +143,7 @@ def _registry(node: Node, names: list[str]) -> jwt.JWTClaimsRegistry:
     )
 
 
-def _changed(told: DictRow | None) -> DictRow:
-    if told is None:
+def _require_found(row: DictRow | None) -> DictRow:
+    if row is None:
         raise ApiError(errors.NOT_FOUND, "Machine user or key could not be found")
-    return told
+    return row

@@ -1,4 +1,4 @@
-"""Ids and secret values, and how a secret value is stored."""
+"""The stand-in's fixed names, and functions that generate ids and secrets and hash a secret for storage."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from zitadel_standin.settings import Settings
 
 @dataclass(slots=True)
 class Node:
-    """`key` is None until the database has been prepared; before that only `/debug` answers."""
+    """One server of the stand-in. `key` is None until the database is prepared; before that only `/debug` answers."""
 
     settings: Settings
     database: Database

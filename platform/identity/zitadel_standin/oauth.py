@@ -68,10 +68,15 @@ async def introspect(request: Request) -> JSONResponse:
     user = await users.by_id(node, grant["user_id"]) if grant and grant["kind"] == "access" else None
     if grant is None or user is None:
         return JSONResponse({"active": False}, headers=NO_STORE)
-    told = {"active": True, "token_type": "Bearer", "scope": " ".join(grant["scope"]), "client_id": grant["client_id"]}
-    told |= {"exp": grant["expires"], "iat": grant["expires"] - tokens.LIFETIMES["access"]}
-    told |= {"iss": node.settings.external_url, "aud": [grant["client_id"]], "username": user["login_name"]}
-    return JSONResponse(told | _claims_of(user, grant["scope"]), headers=NO_STORE)
+    answer = {
+        "active": True,
+        "token_type": "Bearer",
+        "scope": " ".join(grant["scope"]),
+        "client_id": grant["client_id"],
+    }
+    answer |= {"exp": grant["expires"], "iat": grant["expires"] - tokens.LIFETIMES["access"]}
+    answer |= {"iss": node.settings.external_url, "aud": [grant["client_id"]], "username": user["login_name"]}
+    return JSONResponse(answer | _claims_of(user, grant["scope"]), headers=NO_STORE)
 
 
 async def revoke(request: Request) -> Response:
@@ -88,11 +93,11 @@ async def _machine(request: Request, fields: dict[str, str], grant_type: str) ->
     if grant_type == "client_credentials":
         user, proven = await clients.machine(request, fields)
         return await grants.for_machine(node, user, scope, proven)
-    found = await machines.by_assertion(node, required(fields, "assertion"))
-    if found is None:
+    signer = await machines.by_assertion(node, required(fields, "assertion"))
+    if signer is None:
         metrics.AUTH_FAILURES.labels("assertion").inc()
         raise OAuthError("invalid_grant", "the assertion is not one of a known key, or not for us, or not of now")
-    return await grants.for_machine(node, found, scope, [])
+    return await grants.for_machine(node, signer, scope, [])
 
 
 def _claims_of(user: dict[str, Any], scope: list[str]) -> dict[str, Any]:

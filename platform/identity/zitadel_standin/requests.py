@@ -1,4 +1,4 @@
-"""Reads requests in the same way for every endpoint, and holds what several answers share."""
+"""Parses the bodies, forms and credentials of requests for all endpoints, and builds the parts that answers share."""
 
 from __future__ import annotations
 
@@ -97,17 +97,17 @@ def _unique(pairs: list[tuple[str, str]]) -> dict[str, str]:
     return fields
 
 
-def details(told: DictRow) -> dict[str, Any]:
+def details(row: DictRow) -> dict[str, Any]:
     """ZITADEL's Details of a change: the sequence and time of its last event."""
     return {
-        "sequence": str(told["told_sequence"]),
-        "changeDate": told["told_at"].isoformat(),
+        "sequence": str(row["event_sequence"]),
+        "changeDate": row["event_at"].isoformat(),
         "resourceOwner": ORGANISATION_ID,
     }
 
 
 def created(request: Request) -> int:
-    """201 by REST; Connect answers 200 whatever was done."""
+    """Return the status for a new object: 201 by REST, and 200 by Connect, the JSON form of gRPC."""
     return 201 if request.scope["path"].startswith("/v2/") else 200
 
 

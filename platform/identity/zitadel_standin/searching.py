@@ -1,4 +1,4 @@
-"""What searches of sessions and users share: conditions as SQL with bound values, pages, and the answer's shape."""
+"""Builds the SQL conditions, the paging and the answers for the API's searches of sessions and users."""
 
 from __future__ import annotations
 

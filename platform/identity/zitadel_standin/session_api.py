@@ -78,16 +78,16 @@ class ListBody(msgspec.Struct, rename="camel"):
 
 async def create_session(request: Request, caller: Caller) -> JSONResponse:
     """POST /v2/sessions."""
-    issued = await sessions.create(node_of(request), caller, _wish(await json_body(request, SessionBody)))
-    answer = {"details": details(issued.told), "sessionId": issued.session_id, "sessionToken": issued.token}
+    issued = await sessions.create(node_of(request), caller, _change_of(await json_body(request, SessionBody)))
+    answer = {"details": details(issued.last_event), "sessionId": issued.session_id, "sessionToken": issued.token}
     return JSONResponse(answer, created(request))
 
 
 async def set_session(request: Request, caller: Caller) -> JSONResponse:
     """PATCH /v2/sessions/{id}."""
     body = await json_body(request, SessionBody)
-    issued = await sessions.update(node_of(request), caller, _id(request, body), _wish(body))
-    return JSONResponse({"details": details(issued.told), "sessionToken": issued.token})
+    issued = await sessions.update(node_of(request), caller, _id(request, body), _change_of(body))
+    return JSONResponse({"details": details(issued.last_event), "sessionToken": issued.token})
 
 
 async def get_session(request: Request, caller: Caller) -> JSONResponse:
@@ -112,15 +112,15 @@ async def list_sessions(request: Request, caller: Caller) -> JSONResponse:
 async def delete_session(request: Request, caller: Caller) -> JSONResponse:
     """DELETE /v2/sessions/{id}."""
     body = await json_body(request, SessionBody)
-    told = await sessions.terminate(node_of(request), caller, _id(request, body), body.session_token or "")
-    return JSONResponse({"details": details(told)})
+    row = await sessions.terminate(node_of(request), caller, _id(request, body), body.session_token or "")
+    return JSONResponse({"details": details(row)})
 
 
 def _id(request: Request, body: SessionBody) -> str:
     return request.path_params.get("id") or body.session_id or ""
 
 
-def _wish(body: SessionBody) -> sessions.Wish:
+def _change_of(body: SessionBody) -> sessions.SessionChange:
     checks = body.checks or Checks()
     refuse_given(body, "challenges")
     refuse_given(checks, "web_auth_n", "idp_intent", "totp", "otp_sms", "otp_email", "recovery_code")
@@ -128,7 +128,7 @@ def _wish(body: SessionBody) -> sessions.Wish:
     if checks.user and not (user.login_name or user.user_id):
         raise ApiError(errors.INVALID_ARGUMENT, "checks.user must name a user")
     agent: dict[str, Any] | None = msgspec.to_builtins(body.user_agent) if body.user_agent else None
-    return sessions.Wish(
+    return sessions.SessionChange(
         login_name=user.login_name or "",
         user_id=user.user_id or "",
         password=checks.password.password if checks.password else None,
@@ -185,10 +185,10 @@ async def get_auth_request(request: Request, caller: Caller) -> JSONResponse:
     """GET /v2/oidc/auth_requests/{id}."""
     caller.require("session.read")
     request_id = request.path_params.get("id") or (await json_body(request, CallbackBody)).auth_request_id or ""
-    found = await authorization.show(node_of(request), request_id)
-    answer = {"id": found["id"], "clientId": found["client_id"], "scope": found["scope"]}
-    answer |= {"redirectUri": found["redirect_uri"], "creationDate": found["created_at"].isoformat()}
-    return JSONResponse({"authRequest": answer | found["hints"]})
+    stored = await authorization.show(node_of(request), request_id)
+    answer = {"id": stored["id"], "clientId": stored["client_id"], "scope": stored["scope"]}
+    answer |= {"redirectUri": stored["redirect_uri"], "creationDate": stored["created_at"].isoformat()}
+    return JSONResponse({"authRequest": answer | stored["hints"]})
 
 
 async def create_callback(request: Request, caller: Caller) -> JSONResponse:
@@ -198,9 +198,9 @@ async def create_callback(request: Request, caller: Caller) -> JSONResponse:
     request_id = request.path_params.get("id") or body.auth_request_id or ""
     node, proof, refusal = node_of(request), body.session, body.error
     if proof and not refusal:
-        url, told = await authorization.finish(node, request_id, proof.session_id, proof.session_token)
+        url, row = await authorization.finish(node, request_id, proof.session_id, proof.session_token)
     elif refusal and not proof:
-        url, told = await authorization.give_up(node, request_id, refusal.error, refusal.error_description or "")
+        url, row = await authorization.give_up(node, request_id, refusal.error, refusal.error_description or "")
     else:
         raise ApiError(errors.INVALID_ARGUMENT, "either session or error is required")
-    return JSONResponse({"details": details(told), "callbackUrl": url})
+    return JSONResponse({"details": details(row), "callbackUrl": url})

@@ -1,4 +1,4 @@
-"""Sessions as they are shown: one, through the cache, or those that fit a search. Never with their token."""
+"""Reads sessions for the API: one by its id, through the cache, or all that match a search. No token is shown."""
 
 from __future__ import annotations
 
@@ -71,16 +71,16 @@ class SessionQuery(msgspec.Struct, rename="camel"):
 
 async def show(node: Node, caller: Caller, session_id: str, token: str = "") -> dict[str, Any]:
     """Return the session in ZITADEL's JSON; ApiError if there is none or the caller has no right to it."""
-    kept = await node.cache.get("session", session_id)
-    if kept is None:
+    cached = await node.cache.get("session", session_id)
+    if cached is None:
         row = await node.database.one(_SHOW, {"id": session_id})
         if row is None:
             raise ApiError(errors.NOT_FOUND, "Session could not be found")
-        kept = {"owners": [row["creator"], row["user_id"]], "session": _as_json(row)}
-        await node.cache.put("session", session_id, kept)
-    if not caller.may("session.read", *kept["owners"]) and not (token and await _proven(node, session_id, token)):
+        cached = {"owners": [row["creator"], row["user_id"]], "session": _as_json(row)}
+        await node.cache.put("session", session_id, cached)
+    if not caller.may("session.read", *cached["owners"]) and not (token and await _proven(node, session_id, token)):
         raise ApiError(errors.PERMISSION_DENIED, "No matching permissions found")
-    session: dict[str, Any] = kept["session"]
+    session: dict[str, Any] = cached["session"]
     return session
 
 

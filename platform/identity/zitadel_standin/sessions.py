@@ -15,7 +15,7 @@ from zitadel_standin.events import Event
 from zitadel_standin.names import fingerprint, new_id, new_secret
 from zitadel_standin.node import Node
 
-_ADD = events.telling("""
+_ADD = events.with_events("""
 changed AS (
     INSERT INTO identity.sessions (id, token, creator, user_id, login_name, user_checked_at, password_checked_at,
         expires_at, user_agent, metadata)
@@ -25,7 +25,7 @@ changed AS (
         %(metadata)s::jsonb)
     RETURNING id, coalesce(user_id, creator) AS creator
 )""")
-_RENEW = events.telling("""
+_RENEW = events.with_events("""
 changed AS (
     UPDATE identity.sessions SET token = %(token)s, changed_at = now(),
            user_id = coalesce(user_id, %(user)s::text), login_name = coalesce(login_name, %(login_name)s),
@@ -36,7 +36,7 @@ changed AS (
     WHERE id = %(id)s AND coalesce(user_id = %(user)s::text, true)
     RETURNING id, coalesce(user_id, creator) AS creator
 )""")
-_END = events.telling("""
+_END = events.with_events("""
 ended AS (DELETE FROM identity.grants WHERE session_id = %(id)s),
 changed AS (DELETE FROM identity.sessions WHERE id = %(id)s RETURNING id, coalesce(user_id, creator) AS creator)
 """)
@@ -49,7 +49,7 @@ _HASH_OF_USER = "SELECT id, password_hash FROM identity.users WHERE id = %(id)s"
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class SessionChange:
     """A call's changes to a session; missing fields stay as they are. `lifetime` in seconds from now."""
 
     login_name: str = ""
@@ -66,39 +66,39 @@ class Issued:
 
     session_id: str
     token: str
-    told: DictRow
+    last_event: DictRow
 
 
-async def create(node: Node, caller: Caller, wish: Wish) -> Issued:
+async def create(node: Node, caller: Caller, change: SessionChange) -> Issued:
     """Start a session with the requested checks; ApiError, and no session, if one fails."""
-    user = await _user_of(node, wish)
-    if wish.password is not None:
+    user = await _user_of(node, change)
+    if change.password is not None:
         if user is None:
             raise ApiError(errors.FAILED_PRECONDITION, "User must be checked before the password")
-        await _check_password(node, await node.database.one(_HASH_OF_USER, user), wish.password)
+        await _check_password(node, await node.database.one(_HASH_OF_USER, user), change.password)
     session_id = new_id()
-    agent = {"userAgent": wish.user_agent} if wish.user_agent else {}
-    row = {"caller": caller.user_id, "user_agent": _json(wish.user_agent)}
+    agent = {"userAgent": change.user_agent} if change.user_agent else {}
+    row = {"caller": caller.user_id, "user_agent": _json(change.user_agent)}
     added = Event("session", session_id, "session.added", agent)
-    return await _written(node, _ADD, session_id, user, wish, [added], row, user["id"] if user else "")
+    return await _write(node, _ADD, session_id, user, change, [added], row, user["id"] if user else "")
 
 
-async def update(node: Node, caller: Caller, session_id: str, wish: Wish) -> Issued:
+async def update(node: Node, caller: Caller, session_id: str, change: SessionChange) -> Issued:
     """Make the requested checks and issue a new token; ApiError if one fails or there is no such session."""
     state = await _state(node, caller, session_id, "", "session.write")
     if state["expired"]:
         metrics.AUTH_FAILURES.labels("expired_session").inc()
         raise ApiError(errors.FAILED_PRECONDITION, "Session has expired")
-    user = await _user_of(node, wish)
+    user = await _user_of(node, change)
     if user and state["id"] not in (None, user["id"]):
         raise ApiError(errors.FAILED_PRECONDITION, "the user of a session cannot be changed")
-    if wish.password is not None:
+    if change.password is not None:
         known = await node.database.one(_HASH_OF_USER, user) if user and not state["id"] else state
         if known is None or not known["id"]:
             raise ApiError(errors.FAILED_PRECONDITION, "User must be checked before the password")
-        await _check_password(node, known, wish.password)
-    checked = state["id"] or (user["id"] if user else "")
-    issued = await _written(node, _RENEW, session_id, user, wish, [], {}, checked)
+        await _check_password(node, known, change.password)
+    user_id = state["id"] or (user["id"] if user else "")
+    issued = await _write(node, _RENEW, session_id, user, change, [], {}, user_id)
     await node.cache.drop("session", session_id)
     return issued
 
@@ -107,8 +107,8 @@ async def terminate(node: Node, caller: Caller, session_id: str, token: str = ""
     """End the session and every token issued for it; ApiError when there is none or the caller may not."""
     if not caller.may("session.delete"):
         await _state(node, caller, session_id, token, "session.delete")
-    told = [Event("session", session_id, "session.terminated")]
-    ended = await node.database.change(_END, told, {"id": session_id})
+    new_events = [Event("session", session_id, "session.terminated")]
+    ended = await node.database.change(_END, new_events, {"id": session_id})
     if ended is None:
         raise ApiError(errors.NOT_FOUND, "Session could not be found")
     await node.cache.drop("session", session_id)
@@ -125,58 +125,60 @@ async def _state(node: Node, caller: Caller, session_id: str, token: str, permis
     return state
 
 
-async def _user_of(node: Node, wish: Wish) -> dict[str, Any] | None:
+async def _user_of(node: Node, change: SessionChange) -> dict[str, Any] | None:
     """Return the user that the call names, None without one; ApiError if there is no such user."""
-    if not (wish.user_id or wish.login_name):
+    if not (change.user_id or change.login_name):
         return None
-    by_id = users.by_id(node, wish.user_id) if wish.user_id else users.by_login_name(node, wish.login_name)
-    user = await by_id
+    look_up = users.by_id(node, change.user_id) if change.user_id else users.by_login_name(node, change.login_name)
+    user = await look_up
     if user is None or user["kind"] != "human":
         metrics.AUTH_FAILURES.labels("unknown_user").inc()
         raise ApiError(errors.NOT_FOUND, "User could not be found")
     return user
 
 
-async def _written(
+async def _write(
     node: Node,
     statement: str,
     session_id: str,
     user: dict[str, Any] | None,
-    wish: Wish,
-    told: list[Event],
+    change: SessionChange,
+    new_events: list[Event],
     row: dict[str, Any],
-    checked: str,
+    user_id: str,
 ) -> Issued:
-    """Write the checks, their events and a new token, all or nothing. `checked` is the session's user."""
+    """Write the checks, their events and a new token, all or nothing. `user_id` is the session's user."""
     token = f"{session_id}.{new_secret()}"
-    told = [*told, *_events(session_id, user, wish, checked)]
+    new_events = [*new_events, *_events(session_id, user, change, user_id)]
     row |= {
         "id": session_id,
         "token": fingerprint(token),
         "user": user["id"] if user else None,
         "login_name": user["login_name"] if user else None,
-        "password": wish.password is not None,
-        "lifetime": wish.lifetime,
-        "metadata": _json(wish.metadata),
+        "password": change.password is not None,
+        "lifetime": change.lifetime,
+        "metadata": _json(change.metadata),
     }
-    written = await node.database.change(statement, told, row)
+    written = await node.database.change(statement, new_events, row)
     if written is None:
         raise ApiError(errors.NOT_FOUND, "Session could not be found")
     return Issued(session_id, token, written)
 
 
-def _events(session_id: str, user: dict[str, Any] | None, wish: Wish, checked: str) -> list[Event]:
-    told = []
+def _events(session_id: str, user: dict[str, Any] | None, change: SessionChange, user_id: str) -> list[Event]:
+    new_events = []
     if user:
-        told.append(Event("session", session_id, "session.user.checked", {"userID": user["id"]}))
-    if wish.password is not None:
-        told.append(Event("user", checked, "user.human.password.check.succeeded"))
-        told.append(Event("session", session_id, "session.password.checked"))
-    if wish.metadata:
-        told.append(Event("session", session_id, "session.metadata.set", {"metadata": wish.metadata}))
-    if wish.lifetime is not None:
-        told.append(Event("session", session_id, "session.lifetime.set", {"lifetime": round(wish.lifetime * 1e9)}))
-    return [*told, Event("session", session_id, "session.token.set")]
+        new_events.append(Event("session", session_id, "session.user.checked", {"userID": user["id"]}))
+    if change.password is not None:
+        new_events.append(Event("user", user_id, "user.human.password.check.succeeded"))
+        new_events.append(Event("session", session_id, "session.password.checked"))
+    if change.metadata:
+        new_events.append(Event("session", session_id, "session.metadata.set", {"metadata": change.metadata}))
+    if change.lifetime is not None:
+        new_events.append(
+            Event("session", session_id, "session.lifetime.set", {"lifetime": round(change.lifetime * 1e9)})
+        )
+    return [*new_events, Event("session", session_id, "session.token.set")]
 
 
 async def _check_password(node: Node, user: DictRow | None, password: str) -> None:
@@ -186,8 +188,8 @@ async def _check_password(node: Node, user: DictRow | None, password: str) -> No
     if user["password_hash"] and await users.password_matches(password, user["password_hash"]):
         return
     metrics.AUTH_FAILURES.labels("wrong_password").inc()
-    told = [Event("user", user["id"], "user.human.password.check.failed")]
-    await node.database.change(events.JUST_TELL, told, {"creator": user["id"]})
+    new_events = [Event("user", user["id"], "user.human.password.check.failed")]
+    await node.database.change(events.EVENTS_ONLY, new_events, {"creator": user["id"]})
     raise ApiError(errors.INVALID_ARGUMENT, "Password is invalid")
 
 

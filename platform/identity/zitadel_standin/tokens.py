@@ -33,10 +33,10 @@ SELECT g.id, g.session_id, g.user_id, g.client_id, g.nonce, g.authenticated_at, 
 FROM identity.tokens t JOIN identity.grants g ON g.id = t.grant_id
 WHERE t.token = %(token)s AND t.expires_at > now()
 """
-_REVOKE_GRANT = events.telling("""
+_REVOKE_GRANT = events.with_events("""
 changed AS (DELETE FROM identity.grants WHERE id = %(id)s RETURNING user_id AS creator)
 """)
-_REVOKE_TOKEN = events.telling("""
+_REVOKE_TOKEN = events.with_events("""
 changed AS (DELETE FROM identity.tokens WHERE token = %(token)s RETURNING %(user_id)s::text AS creator)
 """)
 
@@ -59,19 +59,19 @@ async def revoke(node: Node, client_id: str, token: str) -> None:
     if grant["kind"] == "refresh":
         await revoke_grant(node, grant["id"], grant["scope"])
         return
-    told = [Event("oidc_session", grant["id"], "oidc_session.access_token.revoked")]
-    await node.database.change(_REVOKE_TOKEN, told, grant | {"token": fingerprint(token)})
+    revoked = [Event("oidc_session", grant["id"], "oidc_session.access_token.revoked")]
+    await node.database.change(_REVOKE_TOKEN, revoked, grant | {"token": fingerprint(token)})
 
 
 async def revoke_grant(node: Node, grant_id: str, scope: list[str]) -> None:
     """Revoke every token of a grant; no error if it is already gone."""
     kinds = ("access", "refresh") if "offline_access" in scope else ("access",)
-    told = [Event("oidc_session", grant_id, f"oidc_session.{kind}_token.revoked") for kind in kinds]
-    await node.database.change(_REVOKE_GRANT, told, {"id": grant_id})
+    revoked = [Event("oidc_session", grant_id, f"oidc_session.{kind}_token.revoked") for kind in kinds]
+    await node.database.change(_REVOKE_GRANT, revoked, {"id": grant_id})
 
 
 async def issue(
-    node: Node, statement: str, grant: dict[str, Any], told: list[Event], kinds: tuple[str, ...]
+    node: Node, statement: str, grant: dict[str, Any], new_events: list[Event], kinds: tuple[str, ...]
 ) -> dict[str, Any] | None:
     """Store new tokens by a statement that ends in ISSUE, write the events, and return the token endpoint's answer.
 
@@ -79,14 +79,14 @@ async def issue(
     `narrowed` in it is the access token's own scope. None if the statement granted nothing.
     """
     new = {kind: new_secret() for kind in kinds}
-    told = told + [Event("oidc_session", grant["id"], f"oidc_session.{kind}_token.added") for kind in new]
+    new_events = new_events + [Event("oidc_session", grant["id"], f"oidc_session.{kind}_token.added") for kind in new]
     stored = {
         "narrowed": None,
         "tokens": [fingerprint(token) for token in new.values()],
         "kinds": list(new),
         "lifetimes": [LIFETIMES[kind] for kind in new],
     }
-    if await node.database.change(statement, told, stored | grant) is None:
+    if await node.database.change(statement, new_events, stored | grant) is None:
         return None
     answer: dict[str, Any] = {f"{kind}_token": token for kind, token in new.items()}
     answer |= {"token_type": "Bearer", "expires_in": LIFETIMES["access"]}

@@ -125,7 +125,7 @@ async def create_user(request: Request, caller: Caller) -> JSONResponse:
     else:
         raise ApiError(errors.INVALID_ARGUMENT, "a user is either human or machine")
     added = await users.add(node_of(request), new)
-    return JSONResponse({"id": added["id"], "creationDate": added["told_at"].isoformat()}, created(request))
+    return JSONResponse({"id": added["id"], "creationDate": added["event_at"].isoformat()}, created(request))
 
 
 async def get_user(request: Request, caller: Caller) -> JSONResponse:

@@ -28,7 +28,7 @@ FROM identity.users WHERE {} = %(value)s
 """
 _BY_ID = _PROFILE.format("id")
 _BY_LOGIN_NAME = _PROFILE.format("login_name")
-_ADD = events.telling("""
+_ADD = events.with_events("""
 changed AS (
     INSERT INTO identity.users
         (id, kind, login_name, given_name, family_name, email, email_verified, description, password_hash)
@@ -36,7 +36,7 @@ changed AS (
             %(description)s, %(hash)s)
     RETURNING id, id AS creator
 )""")
-_REMOVE = events.telling("""
+_REMOVE = events.with_events("""
 changed AS (DELETE FROM identity.users WHERE id = %(id)s RETURNING id, login_name, id AS creator)
 """)
 
@@ -84,9 +84,9 @@ async def add(node: Node, new: NewUser) -> DictRow:
         "description": new.description,
         "hash": await _hash_of(new, node.settings.bcrypt_cost),
     }
-    told = Event("user", row["id"], f"user.{new.kind}.added", {"userName": new.login_name})
+    event = Event("user", row["id"], f"user.{new.kind}.added", {"userName": new.login_name})
     try:
-        added = await node.database.change(_ADD, [told], row)
+        added = await node.database.change(_ADD, [event], row)
     except psycopg.errors.UniqueViolation as error:
         if error.diag.table_name != "users":
             raise

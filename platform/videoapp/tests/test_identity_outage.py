@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.routing import Route
 from videoapp.app import TEMPLATES
 from videoapp.login_page import LoginPage
-from videoapp.people import IdentityAway, NotLoggedIn, People
+from videoapp.people import IdentityUnavailable, NotLoggedIn, People
 
 NO_INSTANCE = (404, {"code": 5, "message": "unable to set instance using origin"})
 REJECTED, READY, NOT_READY, SESSION = (401, {}), (200, {}), (412, {}), (201, {"sessionId": "1"})
@@ -26,27 +26,27 @@ def identity(answers: Answers) -> httpx.AsyncClient:
     return httpx.AsyncClient(base_url="http://localhost", transport=httpx.MockTransport(lambda _: next(left)))
 
 
-def who(answers: Answers) -> str:
+def user_id(answers: Answers) -> str:
     people = People(SimpleNamespace(client_id="1", session_key="k" * 32, ca_file=certifi.where(), identity=""))
     people.identity = identity(answers)
-    return asyncio.run(people.who(Request({"type": "http", "headers": [(b"authorization", b"Bearer token")]})))
+    return asyncio.run(people.user_id(Request({"type": "http", "headers": [(b"authorization", b"Bearer token")]})))
 
 
 @pytest.mark.parametrize(
     "answers", [[NO_INSTANCE], [(500, {})], [REJECTED, NOT_READY], [REJECTED, READY, REJECTED, (503, {})]]
 )
 def test_an_outage_logs_no_user_out(answers: Answers) -> None:
-    with pytest.raises(IdentityAway):
-        who(answers)
+    with pytest.raises(IdentityUnavailable):
+        user_id(answers)
 
 
 def test_a_token_that_was_rejected_just_before_the_recovery_works() -> None:
-    assert who([REJECTED, READY, (200, {"sub": "ada"})]) == "ada"
+    assert user_id([REJECTED, READY, (200, {"sub": "ada"})]) == "ada"
 
 
 def test_an_invalid_token_is_refused() -> None:
     with pytest.raises(NotLoggedIn):
-        who([REJECTED, READY] * 2)
+        user_id([REJECTED, READY] * 2)
 
 
 @pytest.mark.parametrize(

@@ -53,7 +53,7 @@ class Busy(jobs.Jobs):
     async def take(self) -> dict[str, str]:
         return {"id": "film"}
 
-    async def _carry_out(self, _job: dict[str, str]) -> None:
+    async def _process(self, _job: dict[str, str]) -> None:
         self.seen.append(self.trouble)
         if len(self.seen) == 2:
             raise asyncio.CancelledError

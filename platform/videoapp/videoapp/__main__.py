@@ -20,7 +20,7 @@ def main() -> None:
         print(f"videoapp: {type(error).__name__}: {error}", file=sys.stderr)
         sys.exit(2)
     uvicorn.run(
-        App(settings).made(),
+        App(settings).create_asgi(),
         host=settings.address,
         port=settings.port,
         log_config=None,

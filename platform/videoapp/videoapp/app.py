@@ -1,4 +1,8 @@
-"""The application's HTTP API. All requests are idempotent, so clients may retry them."""
+"""The HTTP API of the video application, which stands for a tenant of the platform.
+
+Users upload a film in chunks, an instance converts it, and they can play it. All requests are idempotent, so clients
+may retry them.
+"""
 
 from __future__ import annotations
 
@@ -23,20 +27,20 @@ from starlette.templating import Jinja2Templates
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from videoapp import __version__
-from videoapp.files import Away, Files, chunk
+from videoapp.files import Files, FilesUnavailable, chunk
 from videoapp.films import Conflict, Films
 from videoapp.jobs import Jobs
 from videoapp.login_page import PATH, LoginPage
 from videoapp.mails import Mails
-from videoapp.people import IdentityAway, NotLoggedIn, People
+from videoapp.people import IdentityUnavailable, NotLoggedIn, People
 from videoapp.settings import Settings
 
 LARGEST_CHUNK, MOST_CHUNKS, LONGEST_TITLE = 1 << 20, 1000, 200
 KEPT = 1000
 """Number of films whose number of chunks is cached."""
-IDENTITY = re.compile(r"[A-Za-z0-9_-]{8,100}")
+FILM_ID = re.compile(r"[A-Za-z0-9_-]{8,100}")
 TEMPLATES = Jinja2Templates(Path(__file__).parent)
-SAFE = {
+SECURITY_HEADERS = {
     "content-security-policy": "default-src 'self'; frame-ancestors 'none'; base-uri 'none'",
     "x-content-type-options": "nosniff",
     "referrer-policy": "no-referrer",
@@ -51,9 +55,9 @@ class App:
         self._settings = settings
         self._films, self._files, self._people = Films(settings), Files(settings), People(settings)
         self._jobs, self._mails = Jobs(settings, self._films, self._files), Mails(settings, self._films)
-        self._known: dict[tuple[str, str], int] = {}
+        self._chunk_counts: dict[tuple[str, str], int] = {}
 
-    def made(self) -> Starlette:
+    def create_asgi(self) -> Starlette:
         """Return the ASGI application."""
         login = LoginPage(self._people.identity, self._settings.login_client_token, TEMPLATES)
         film = "/api/films/{film}"
@@ -79,7 +83,7 @@ class App:
             exception_handlers={
                 NotLoggedIn: _not_logged_in,
                 Conflict: _conflict,
-                **dict.fromkeys((Away, IdentityAway, PoolTimeout, psycopg.Error), _away),
+                **dict.fromkeys((FilesUnavailable, IdentityUnavailable, PoolTimeout, psycopg.Error), _unavailable),
             },
             lifespan=self._lifespan,
         )
@@ -99,7 +103,7 @@ class App:
 
     async def page(self, request: Request) -> Response:
         """GET /."""
-        await self._people.who(request)
+        await self._people.user_id(request)
         return TEMPLATES.TemplateResponse(request, "page.html")
 
     async def script(self, _request: Request) -> Response:
@@ -115,8 +119,8 @@ class App:
 
     async def list(self, request: Request) -> Response:
         """GET /api/films?before=FILM: the caller's films, newest first, 200 per page."""
-        owner = await self._people.who(request)
-        return JSONResponse(await self._films.of(owner, before=request.query_params.get("before", "")))
+        owner = await self._people.user_id(request)
+        return JSONResponse(await self._films.find(owner, before=request.query_params.get("before", "")))
 
     async def show(self, request: Request) -> Response:
         """GET /api/films/FILM: includes the stored chunks, so that a client can resume an upload."""
@@ -124,14 +128,14 @@ class App:
 
     async def create(self, request: Request) -> Response:
         """PUT /api/films/FILM: start an upload with an id that the caller has generated."""
-        owner, film = await self._people.who(request), request.path_params["film"]
+        owner, film = await self._people.user_id(request), request.path_params["film"]
         try:
-            told = json.loads(await _body(request))
-            title, chunks = told["title"], told["chunks"]
+            body = json.loads(await _body(request))
+            title, chunks = body["title"], body["chunks"]
         except (ValueError, KeyError, TypeError):
             raise HTTPException(400, "title and chunks are needed") from None
-        right = isinstance(title, str) and type(chunks) is int and 0 < chunks <= MOST_CHUNKS and "\0" not in title
-        if not right or not IDENTITY.fullmatch(film) or len(title) > LONGEST_TITLE:
+        is_valid = isinstance(title, str) and type(chunks) is int and 0 < chunks <= MOST_CHUNKS and "\0" not in title
+        if not is_valid or not FILM_ID.fullmatch(film) or len(title) > LONGEST_TITLE:
             raise HTTPException(400, f"a film has a title and 1 to {MOST_CHUNKS} chunks")
         await self._films.create(film, owner, title, chunks, await self._people.email(request))
         return Response(status_code=204)
@@ -152,12 +156,12 @@ class App:
 
     async def _chunks(self, request: Request) -> int:
         """Return the number of chunks of the caller's film, which never changes."""
-        key = (await self._people.who(request), request.path_params["film"])
-        if key not in self._known:
-            self._known[key] = (await self._film(request))["chunks"]
-            if len(self._known) > KEPT:
-                self._known.pop(next(iter(self._known)))
-        return self._known[key]
+        key = (await self._people.user_id(request), request.path_params["film"])
+        if key not in self._chunk_counts:
+            self._chunk_counts[key] = (await self._film(request))["chunks"]
+            if len(self._chunk_counts) > KEPT:
+                self._chunk_counts.pop(next(iter(self._chunk_counts)))
+        return self._chunk_counts[key]
 
     async def read_chunk(self, request: Request) -> Response:
         """GET /api/films/FILM/chunks/NUMBER."""
@@ -184,11 +188,11 @@ class App:
         film = await self._film(request)
         for number, sha256 in film["stored"].items():
             await self._files.remove(chunk(film["id"], int(number), sha256))
-        await self._films.remove(await self._people.who(request), film["id"])
+        await self._films.remove(await self._people.user_id(request), film["id"])
         return Response(status_code=204)
 
     async def _film(self, request: Request) -> dict:
-        found = await self._films.of(await self._people.who(request), request.path_params["film"])
+        found = await self._films.find(await self._people.user_id(request), request.path_params["film"])
         if not found:
             raise HTTPException(404)
         return found[0]
@@ -213,7 +217,7 @@ async def _conflict(_request: Request, _error: Exception) -> Response:
     return JSONResponse({"error": "this name is already in use"}, 409)
 
 
-async def _away(_request: Request, _error: Exception) -> Response:
+async def _unavailable(_request: Request, _error: Exception) -> Response:
     return JSONResponse({"error": "temporarily unavailable: try again"}, 503, {"retry-after": "1"})
 
 
@@ -230,7 +234,7 @@ class Headers:
             if message["type"] == "http.response.start":
                 message["headers"] = [
                     *message["headers"],
-                    *((name.encode(), text.encode()) for name, text in SAFE.items()),
+                    *((name.encode(), text.encode()) for name, text in SECURITY_HEADERS.items()),
                 ]
             await send(message)
 

@@ -10,7 +10,7 @@ PATIENCE_S = 20.0
 """Timeout: longer than a write waits for a replica that hangs."""
 
 
-class Away(Exception):
+class FilesUnavailable(Exception):
     """The file service failed or did not answer; retry."""
 
 
@@ -29,9 +29,9 @@ class Files:
         try:
             answer = await self.client.put(f"/{name}", content=data, headers={"If-None-Match": "*"})
         except httpx.HTTPError as error:
-            raise Away(type(error).__name__) from None
+            raise FilesUnavailable(type(error).__name__) from None
         if answer.status_code not in (201, 412):
-            raise Away(str(answer.status_code))
+            raise FilesUnavailable(str(answer.status_code))
 
     async def read(self, name: str) -> bytes:
         """Return a whole file."""
@@ -39,7 +39,7 @@ class Files:
         try:
             return await answer.aread()
         except httpx.HTTPError as error:
-            raise Away(type(error).__name__) from None
+            raise FilesUnavailable(type(error).__name__) from None
 
     async def open(self, name: str, part: str) -> httpx.Response:
         """Return the response with the file or a part of it (a Range header); the caller reads and closes it."""
@@ -47,10 +47,10 @@ class Files:
             request = self.client.build_request("GET", f"/{name}", headers={"Range": part} if part else {})
             answer = await self.client.send(request, stream=True)
         except httpx.HTTPError as error:
-            raise Away(type(error).__name__) from None
+            raise FilesUnavailable(type(error).__name__) from None
         if answer.status_code not in (200, 206, 416):
             await answer.aclose()
-            raise Away(str(answer.status_code))
+            raise FilesUnavailable(str(answer.status_code))
         return answer
 
     async def remove(self, name: str) -> None:
@@ -58,7 +58,7 @@ class Files:
         try:
             await self.client.delete(f"/{name}")
         except httpx.HTTPError as error:
-            raise Away(type(error).__name__) from None
+            raise FilesUnavailable(type(error).__name__) from None
 
 
 def chunk(film: str, number: int, sha256: str) -> str:

@@ -1,4 +1,8 @@
-"""The films' records in PostgreSQL. All changes are idempotent."""
+"""The films' records in PostgreSQL. All changes are idempotent.
+
+A film is `uploading` until its last chunk is stored, `waiting` until an instance has converted it, and then `ready` or
+`unusable`. The column `told` has the time of the mail to its owner, and `telling_until` reserves the sending of it.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +61,7 @@ WHERE id = (
     ORDER BY created LIMIT 1 FOR UPDATE SKIP LOCKED
 ) RETURNING *
 """
-_TO_TELL = """
+_NEXT_TO_NOTIFY = """
 UPDATE videoapp.films SET telling_until = now() + interval '30 s'
 WHERE id = (
     SELECT id FROM videoapp.films
@@ -92,7 +96,7 @@ class Films:
 
     def __init__(self, settings: Settings) -> None:
         self._worker, self._lease_s = settings.instance, settings.lease_s
-        how: dict[str, Any] = {
+        parameters: dict[str, Any] = {
             "host": settings.database_host,
             "port": settings.database_port,
             "user": "videoapp",
@@ -111,7 +115,7 @@ class Films:
         # Check each connection before use, because after a failover all connections in the pool are dead.
         check = AsyncConnectionPool.check_connection
         self.pool: AsyncConnectionPool[Connection] = AsyncConnectionPool(
-            kwargs=how, min_size=1, max_size=5, timeout=5, check=check, open=False, reconnect_timeout=30
+            kwargs=parameters, min_size=1, max_size=5, timeout=5, check=check, open=False, reconnect_timeout=30
         )
 
     async def prepare(self) -> None:
@@ -139,25 +143,25 @@ class Films:
     async def store(self, film: str, number: int, sha256: str) -> bool:
         """Record a chunk that is on disk and return whether it was the last; Conflict if its number is taken."""
         async with self.pool.connection() as connection:
-            asked = await connection.execute("SELECT videoapp.store(%s, %s, %s) AS told", (film, number, sha256))
-            found = await asked.fetchone()
-        if found is None or found["told"] == "conflict":
+            cursor = await connection.execute("SELECT videoapp.store(%s, %s, %s) AS outcome", (film, number, sha256))
+            found = await cursor.fetchone()
+        if found is None or found["outcome"] == "conflict":
             raise Conflict
-        return bool(found["told"] == "last")
+        return bool(found["outcome"] == "last")
 
-    async def of(self, owner: str, film: str = "", before: str = "") -> list[DictRow]:
+    async def find(self, owner: str, film: str = "", before: str = "") -> list[DictRow]:
         """Return one film, or the user's next 200 older than `before`, with their chunks and number of conversions."""
         async with self.pool.connection() as connection:
-            asked = await connection.execute(_SHOW, {"owner": owner, "film": film, "before": before})
-            return await asked.fetchall()
+            cursor = await connection.execute(_SHOW, {"owner": owner, "film": film, "before": before})
+            return await cursor.fetchall()
 
     async def take(self) -> DictRow | None:
         """Lease and return the next job; None if there is none."""
         async with self.pool.connection() as connection:
-            asked = await connection.execute(_TAKE, {"worker": self._worker, "lease": self._lease_s})
-            return await asked.fetchone()
+            cursor = await connection.execute(_TAKE, {"worker": self._worker, "lease": self._lease_s})
+            return await cursor.fetchone()
 
-    async def keep(self, film: str) -> None:
+    async def extend_lease(self, film: str) -> None:
         """Extend the lease."""
         async with self.pool.connection() as connection:
             await connection.execute(_KEEP, (self._lease_s, film, self._worker))
@@ -169,12 +173,12 @@ class Films:
             if await (await connection.execute(_END, values)).fetchone():
                 await connection.execute("INSERT INTO videoapp.finished VALUES (%s, %s)", (film, self._worker))
 
-    async def to_tell(self) -> DictRow | None:
+    async def next_to_notify(self) -> DictRow | None:
         """Return a ready film whose owner has no mail yet, and reserve it for 30 s."""
         async with self.pool.connection() as connection:
-            return await (await connection.execute(_TO_TELL)).fetchone()
+            return await (await connection.execute(_NEXT_TO_NOTIFY)).fetchone()
 
-    async def told(self, film: str) -> None:
+    async def mark_notified(self, film: str) -> None:
         """Record that the owner was notified."""
         async with self.pool.connection() as connection:
             await connection.execute("UPDATE videoapp.films SET told = now() WHERE id = %s", (film,))

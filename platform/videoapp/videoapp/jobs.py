@@ -21,7 +21,7 @@ from psycopg_pool import PoolTimeout
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
-from videoapp.files import Away, Files, chunk
+from videoapp.files import Files, FilesUnavailable, chunk
 from videoapp.films import Films
 from videoapp.settings import Settings
 
@@ -86,10 +86,10 @@ class Jobs:
                     job = await self._films.take()
                     self.trouble = ""
                     if job:
-                        await self._carry_out(job)
+                        await self._process(job)
                     else:
                         await self._wait()
-            except Away:  # not reported as trouble: users can still log in and list their films
+            except FilesUnavailable:  # not reported as trouble: users can still log in and list their films
                 await asyncio.sleep(1)
             except (psycopg.Error, PoolTimeout, OSError) as error:
                 if self.trouble != type(error).__name__:
@@ -107,12 +107,12 @@ class Jobs:
         except (RedisError, OSError):
             await asyncio.sleep(LOOK_EVERY_S)
 
-    async def _carry_out(self, job: dict[str, Any]) -> None:
+    async def _process(self, job: dict[str, Any]) -> None:
         film = job["id"]
-        keeping = asyncio.create_task(self._keep(film))
+        keeping = asyncio.create_task(self._keep_lease(film))
         try:
-            (told,) = await self._films.of(job["owner"], film)
-            stored = sorted((int(number), sha256) for number, sha256 in told["stored"].items())
+            (record,) = await self._films.find(job["owner"], film)
+            stored = sorted((int(number), sha256) for number, sha256 in record["stored"].items())
             source = b"".join([await self._files.read(chunk(film, *each)) for each in stored])
             name = f"{hashlib.sha256(source).hexdigest()}-{VERSION}.mp4"
             await self._files.write(name, await self._convert(source))
@@ -124,11 +124,11 @@ class Jobs:
         finally:
             keeping.cancel()
 
-    async def _keep(self, film: str) -> None:
+    async def _keep_lease(self, film: str) -> None:
         while True:
             await asyncio.sleep(self._settings.lease_s / 3)
             with suppress(psycopg.Error, PoolTimeout):
-                await self._films.keep(film)
+                await self._films.extend_lease(film)
 
     async def _convert(self, source: bytes) -> bytes:
         with tempfile.TemporaryDirectory(dir=self._settings.work) as folder:

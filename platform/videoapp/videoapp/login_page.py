@@ -15,7 +15,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.templating import Jinja2Templates
 
-from videoapp.people import CALLBACK, IdentityAway, ask
+from videoapp.people import CALLBACK, IdentityUnavailable, ask
 
 PATH = "/ui/v2/login/login"
 LARGEST = 4096
@@ -38,34 +38,38 @@ class LoginPage:
         if int(request.headers.get("content-length", LARGEST + 1)) > LARGEST:
             return Response(status_code=HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
         fields = {name: values[0] for name, values in parse_qs((await request.body()).decode(errors="replace")).items()}
-        asked = fields.get("authRequest", "")
+        auth_request = fields.get("authRequest", "")
         try:
-            return await self._log_in(request, asked, fields)
-        except IdentityAway:
-            form = self._form(request, asked, AWAY, HTTPStatus.SERVICE_UNAVAILABLE)
+            return await self._log_in(request, auth_request, fields)
+        except IdentityUnavailable:
+            form = self._form(request, auth_request, AWAY, HTTPStatus.SERVICE_UNAVAILABLE)
             form.headers["retry-after"] = "1"
             return form
 
-    async def _log_in(self, request: Request, asked: str, fields: dict[str, str]) -> Response:
-        made = await self._ask("POST", "/v2/sessions", {"checks": {"user": {"loginName": fields.get("name", "")}}})
+    async def _log_in(self, request: Request, auth_request: str, fields: dict[str, str]) -> Response:
+        created = await self._ask("POST", "/v2/sessions", {"checks": {"user": {"loginName": fields.get("name", "")}}})
         password = {"checks": {"password": {"password": fields.get("password", "")}}}
-        checked = made and await self._ask("PATCH", f"/v2/sessions/{made['sessionId']}", password)
+        checked = created and await self._ask("PATCH", f"/v2/sessions/{created['sessionId']}", password)
         if not checked:
-            return self._form(request, asked, "Name or password is wrong.", HTTPStatus.UNAUTHORIZED)
-        session = {"sessionId": made["sessionId"], "sessionToken": checked["sessionToken"]}
-        known = re.fullmatch(r"V2_\w+", asked)
-        found = known and await self._ask("POST", f"/v2/oidc/auth_requests/{quote(asked)}", {"session": session})
-        if not found or not str(found["callbackUrl"]).startswith(f"{CALLBACK}?"):
-            return self._form(request, asked, "This login has expired. Log in at the application.", HTTPStatus.GONE)
-        return RedirectResponse(found["callbackUrl"], 303)
+            return self._form(request, auth_request, "Name or password is wrong.", HTTPStatus.UNAUTHORIZED)
+        session = {"sessionId": created["sessionId"], "sessionToken": checked["sessionToken"]}
+        is_well_formed = re.fullmatch(r"V2_\w+", auth_request)
+        callback = is_well_formed and await self._ask(
+            "POST", f"/v2/oidc/auth_requests/{quote(auth_request)}", {"session": session}
+        )
+        if not callback or not str(callback["callbackUrl"]).startswith(f"{CALLBACK}?"):
+            return self._form(
+                request, auth_request, "This login has expired. Log in at the application.", HTTPStatus.GONE
+            )
+        return RedirectResponse(callback["callbackUrl"], 303)
 
-    def _form(self, request: Request, asked: str, wrong: str = "", status: int = HTTPStatus.OK) -> Response:
-        told = {"path": PATH, "asked": asked, "wrong": wrong}
-        return self._templates.TemplateResponse(request, "login.html", told, status)
+    def _form(self, request: Request, auth_request: str, wrong: str = "", status: int = HTTPStatus.OK) -> Response:
+        context = {"path": PATH, "asked": auth_request, "wrong": wrong}
+        return self._templates.TemplateResponse(request, "login.html", context, status)
 
     async def _ask(self, method: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
         """Return the identity server's answer; empty if it refuses."""
         answer = await ask(self._identity, method, path, json=body, headers=self._headers)
         if answer.status_code in (401, 429):  # about this page's own token, not about the user
-            raise IdentityAway
+            raise IdentityUnavailable
         return dict(answer.json()) if answer.status_code < 300 else {}

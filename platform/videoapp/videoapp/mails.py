@@ -36,9 +36,9 @@ class Mails:
         """Send mails until cancelled, and retry failed ones later."""
         while self._settings.mail_fronts:
             with suppress(smtplib.SMTPException, OSError, psycopg.Error, PoolTimeout):
-                while film := await self._films.to_tell():
+                while film := await self._films.next_to_notify():
                     await asyncio.to_thread(self._send, film)
-                    await self._films.told(film["id"])
+                    await self._films.mark_notified(film["id"])
             await asyncio.sleep(LOOK_EVERY_S)
 
     def _send(self, film: dict[str, Any]) -> None:

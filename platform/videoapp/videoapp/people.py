@@ -33,18 +33,18 @@ class NotLoggedIn(Exception):
     """The request has no valid cookie or token."""
 
 
-class IdentityAway(Exception):
+class IdentityUnavailable(Exception):
     """The identity server did not answer, or could not decide; retry."""
 
 
 async def ask(identity: httpx.AsyncClient, method: str, path: str, **more: Any) -> httpx.Response:
-    """Return the identity server's answer; IdentityAway for an outage, which ZITADEL may report as 404."""
+    """Return the identity server's answer; IdentityUnavailable for an outage, which ZITADEL may report as 404."""
     try:
         answer = await identity.request(method, path, **more)
     except httpx.HTTPError:
-        raise IdentityAway from None
+        raise IdentityUnavailable from None
     if answer.is_server_error or (answer.status_code == 404 and "unable to set instance" in answer.text):
-        raise IdentityAway
+        raise IdentityUnavailable
     return answer
 
 
@@ -63,21 +63,21 @@ class People:
             base_url=settings.identity,
             headers={"Host": ISSUER.removeprefix("https://")},
             verify=trusted,
-            event_hooks={"request": [_named, renewed]},
+            event_hooks={"request": [_set_server_name, renewed]},
             timeout=5,
             trust_env=False,
         )
         self._trusted: dict[str, tuple[dict[str, Any], float]] = {}
 
-    async def who(self, request: Request) -> str:
-        """Return the caller's id; NotLoggedIn or IdentityAway."""
-        return str((await self._claimed(request))["sub"])
+    async def user_id(self, request: Request) -> str:
+        """Return the caller's id; NotLoggedIn or IdentityUnavailable."""
+        return str((await self._claims_of_caller(request))["sub"])
 
     async def email(self, request: Request) -> str:
-        """Return the caller's mail address, empty if unknown; raises the same errors as `who`."""
-        return str((await self._claimed(request)).get("email", ""))
+        """Return the caller's mail address, empty if unknown; raises the same errors as `user_id`."""
+        return str((await self._claims_of_caller(request)).get("email", ""))
 
-    async def _claimed(self, request: Request) -> dict[str, Any]:
+    async def _claims_of_caller(self, request: Request) -> dict[str, Any]:
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
         return await self._by_token(token) if scheme.lower() == "bearer" else self._read(request, SESSION)
 
@@ -113,9 +113,9 @@ class People:
         }
         tokens = await self._ask("POST", "/oauth/v2/token", data=form)
         claims = await self._claims(tokens["id_token"], login["nonce"])
-        told = await self._by_token(tokens["access_token"])
+        userinfo = await self._by_token(tokens["access_token"])
         answer = RedirectResponse("/", 303)
-        self._write(answer, SESSION, {"sub": claims["sub"], "email": told.get("email", "")}, SESSION_S)
+        self._write(answer, SESSION, {"sub": claims["sub"], "email": userinfo.get("email", "")}, SESSION_S)
         answer.delete_cookie(LOGIN, secure=True, httponly=True)
         return answer
 
@@ -141,13 +141,13 @@ class People:
         return claims
 
     async def _by_token(self, token: str) -> dict[str, Any]:
-        mark, now = hashlib.sha256(token.encode()).hexdigest(), time.monotonic()
-        told, until = self._trusted.get(mark, ({}, 0.0))
+        fingerprint, now = hashlib.sha256(token.encode()).hexdigest(), time.monotonic()
+        userinfo, until = self._trusted.get(fingerprint, ({}, 0.0))
         if until < now:
-            told = await self._userinfo(token)
+            userinfo = await self._userinfo(token)
             self._trusted = {each: known for each, known in self._trusted.items() if known[1] > now}
-            self._trusted[mark] = (told, now + TRUSTED_S)
-        return told
+            self._trusted[fingerprint] = (userinfo, now + TRUSTED_S)
+        return userinfo
 
     async def _userinfo(self, token: str) -> dict[str, Any]:
         """Return the token's user. Without its database ZITADEL rejects every token, so a rejection is confirmed."""
@@ -156,7 +156,7 @@ class People:
                 return await self._ask("GET", "/oidc/v1/userinfo", headers={"Authorization": f"Bearer {token}"})
             except NotLoggedIn:
                 if not (await ask(self.identity, "GET", "/debug/ready")).is_success:
-                    raise IdentityAway from None
+                    raise IdentityUnavailable from None
         raise NotLoggedIn
 
     async def _ask(self, method: str, path: str, **more: Any) -> dict[str, Any]:
@@ -164,7 +164,7 @@ class People:
         if answer.status_code in (400, 401, 403):
             raise NotLoggedIn
         if answer.status_code != 200:
-            raise IdentityAway
+            raise IdentityUnavailable
         return dict(answer.json())
 
     def _read(self, request: Request, name: str) -> dict[str, Any]:
@@ -181,5 +181,5 @@ class People:
         answer.set_cookie(name, text, max_age=seconds, secure=True, httponly=True, samesite="lax")
 
 
-async def _named(request: httpx.Request) -> None:
+async def _set_server_name(request: httpx.Request) -> None:
     request.extensions["sni_hostname"] = ISSUER.removeprefix("https://")

@@ -50,27 +50,27 @@ HOME = "https://app.blinkchamber.test"
 
 def from_environment() -> Settings:
     """Read all settings; KeyError or OSError names a missing one."""
-    told = os.environ
+    variables = os.environ
 
     def secret(name: str) -> str:
-        return Path(told["SECRETS"], name).read_text(encoding="utf-8").strip()
+        return Path(variables["SECRETS"], name).read_text(encoding="utf-8").strip()
 
-    ids = json.loads(secret("client-ids")) if Path(told["SECRETS"], "client-ids").exists() else {}
+    ids = json.loads(secret("client-ids")) if Path(variables["SECRETS"], "client-ids").exists() else {}
     return Settings(
-        instance=told["INSTANCE"],
-        address=told["ADDRESS"],
-        port=int(told["PORT"]),
-        work=Path(told["DATA"]),
-        database_host=told["DATABASE_HOST"],
-        database_port=int(told["DATABASE_PORT"]),
-        redis_host=told["REDIS_HOST"],
-        redis_port=int(told["REDIS_PORT"]),
-        trusted_ca=told.get("TRUSTED_CA", ""),
-        files=f"http://{told['FILESERVICE_SERVERS'].partition('=')[2]}:{told.get('FILESERVICE_PORT', '8081')}",
-        identity=told.get("IDENTITY_URL", f"https://{told['DATABASE_HOST']}"),
-        ca_file=f"{told['TLS']}/ca.crt",
-        mail_fronts=tuple(front.partition("=")[2] for front in told.get("MAILFRONT_SERVERS", "").split()),
-        lease_s=float(told.get("VIDEO_LEASE_S", "10")),
+        instance=variables["INSTANCE"],
+        address=variables["ADDRESS"],
+        port=int(variables["PORT"]),
+        work=Path(variables["DATA"]),
+        database_host=variables["DATABASE_HOST"],
+        database_port=int(variables["DATABASE_PORT"]),
+        redis_host=variables["REDIS_HOST"],
+        redis_port=int(variables["REDIS_PORT"]),
+        trusted_ca=variables.get("TRUSTED_CA", ""),
+        files=f"http://{_address(variables['FILESERVICE_SERVERS'])}:{variables.get('FILESERVICE_PORT', '8081')}",
+        identity=variables.get("IDENTITY_URL", f"https://{variables['DATABASE_HOST']}"),
+        ca_file=f"{variables['TLS']}/ca.crt",
+        mail_fronts=tuple(_address(front) for front in variables.get("MAILFRONT_SERVERS", "").split()),
+        lease_s=float(variables.get("VIDEO_LEASE_S", "10")),
         database_password=secret("videoapp-password"),
         redis_password=secret("redis-password"),
         files_key=secret("fileservice-key"),
@@ -79,3 +79,8 @@ def from_environment() -> Settings:
         mail_password=secret("videoapp-mail-password"),
         client_id=ids.get("client_id", CLIENT_ID),
     )
+
+
+def _address(server: str) -> str:
+    """Return the address in `name=address`."""
+    return server.partition("=")[2]

@@ -15,6 +15,7 @@ import shutil
 import sys
 import tempfile
 import threading
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from socketserver import TCPServer
@@ -23,6 +24,7 @@ from urllib.parse import unquote, urlsplit
 
 NAME = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9._-]{0,199}")
 PIECE = 1 << 20
+"""Bytes that are read or written at once."""
 BROKEN = (errno.EIO, errno.EROFS, errno.ENOTCONN)
 """The connection to the volume was lost: the file system stays read-only until it is mounted again."""
 
@@ -56,26 +58,26 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_PUT(self) -> None:
         """Store a file."""
-        self._carry_out(self._put)
+        self._handle(self._put)
 
     def do_GET(self) -> None:
         """Read a file, or a part of it."""
-        self._carry_out(self._get)
+        self._handle(self._get)
 
     do_HEAD = do_GET
 
     def do_DELETE(self) -> None:
         """Remove a file."""
-        self._carry_out(self._delete)
+        self._handle(self._delete)
 
-    def _carry_out(self, act: object) -> None:
+    def _handle(self, act: Callable[[str], None]) -> None:
+        """Check the key, call `act` with the file's name, and turn its errors into statuses."""
         length = self.headers.get("Content-Length", "")
         self._begun, self._unread = False, int(length) if length.isdecimal() else 0
         try:
             given = self.headers.get("Authorization", "").encode()
             if not hmac.compare_digest(given, b"Bearer " + self.key):
                 raise Refused(401)
-            assert callable(act)
             act(unquote(urlsplit(self.path).path)[1:])
         except Refused as refused:
             self._answer(refused.status, b"", refused.headers)

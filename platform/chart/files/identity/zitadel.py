@@ -34,7 +34,7 @@ ALWAYS = {
     "ZITADEL_TELEMETRY_ENABLED": "false",
 }
 """By default ZITADEL asks a cloud's metadata address and reports to its makers. No value or file can override these."""
-GARBAGE = {"GOGC": "400", "GOMEMLIMIT": "768MiB"}
+GO_MEMORY = {"GOGC": "400", "GOMEMLIMIT": "768MiB"}
 """ZITADEL's heap is small, so with Go's default a tenth of its CPU time would go into collecting garbage."""
 TIMER_SLACK_NS = 1_000_000
 """Go's monitor thread sleeps for 20 µs at a time, which takes an eighth of ZITADEL's CPU unless timers may be late."""
@@ -83,7 +83,7 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
     return {
         **{f"ZITADEL_{name}": text for name, text in derived.items()},
         **_secured(passed),
-        **GARBAGE,
+        **GO_MEMORY,
         **passed,
         "POD_IP": passed["ADDRESS"],
         **ALWAYS,
@@ -136,17 +136,17 @@ def set_up(environment: dict[str, str], deadline: float) -> None:
         # Polled, because CREATE INDEX CONCURRENTLY would wait for a statement that waits for the lock.
         while _comment(database) != done and not _value(database, f"SELECT pg_try_advisory_lock({LOCK})"):
             _pause(deadline, "another node has not finished its set-up")
-        found = _comment(database)
-        if found == done:
+        comment = _comment(database)
+        if comment == done:
             return
-        _note(database, UNFINISHED)
+        _set_comment(database, UNFINISHED)
         run("init", "zitadel", *CONFIG)
-        if found == UNFINISHED:  # ZITADEL would wait forever for the step during which a node died
+        if comment == UNFINISHED:  # ZITADEL would wait forever for the step during which a node died
             with suppress(subprocess.CalledProcessError):
                 run("setup", "cleanup", *CONFIG)
         run("setup", "--init-projections=true", *SERVING)
         database.execute(RELAY_INDEX)
-        _note(database, done)
+        _set_comment(database, done)
 
 
 def _pause(deadline: float, trouble: str) -> None:
@@ -172,7 +172,7 @@ def _comment(database: psycopg.Connection) -> object:
     return _value(database, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'zitadel'")
 
 
-def _note(database: psycopg.Connection, text: str) -> None:
+def _set_comment(database: psycopg.Connection, text: str) -> None:
     database.execute(sql.SQL("COMMENT ON DATABASE zitadel IS {}").format(text))
 
 

@@ -33,7 +33,7 @@ class Log:
     def add(self, notification: dict[str, object]) -> None:
         """Store each alert of a notification; KeyError, TypeError or AttributeError if it is malformed."""
         at = time.time()
-        lines = [json.dumps(_told(at, alert)) for alert in notification["alerts"]]  # type: ignore[attr-defined]
+        lines = [json.dumps(_record(at, alert)) for alert in notification["alerts"]]  # type: ignore[attr-defined]
         for line in lines:
             self._file.write(f"{line}\n")
             self._lines.append(line)
@@ -43,14 +43,14 @@ class Log:
         return "".join(f"{line}\n" for line in tuple(self._lines) if json.loads(line)["at"] > at)
 
 
-def _told(at: float, alert: dict[str, dict[str, str]]) -> dict[str, object]:
+def _record(at: float, alert: dict[str, dict[str, str]]) -> dict[str, object]:
     labels = alert["labels"]
     names = {"alert": "alertname", "instance": "instance", "severity": "severity", "component": "component"}
-    told = {name: str(labels.get(label, "")) for name, label in names.items()}
+    fields = {name: str(labels.get(label, "")) for name, label in names.items()}
     return {
         "at": at,
         "status": str(alert["status"]),
-        **told,
+        **fields,
         "summary": alert.get("annotations", {}).get("summary", ""),
     }
 

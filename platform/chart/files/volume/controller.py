@@ -26,6 +26,7 @@ PING_S, GIVEN_UP_S = float(os.environ["PING_S"]), float(os.environ["GIVEN_UP_S"]
 ALL_WITHIN_S = 10.0
 """Seconds to wait for all replicas after a total crash; then the newest one that answers is used."""
 READ_WRITE, WRITE_ONLY, ERROR = "RW", "WO", "ERR"
+"""A replica's states: in sync, being rebuilt, and detached."""
 VOLUME, COPYING = "volume", "rebuild"
 
 NBD_MAGIC, OPTION_MAGIC, REPLY_MAGIC = b"NBDMAGIC", b"IHAVEOPT", 0x3E889045565A9
@@ -43,7 +44,7 @@ class Replica:
     export: str = ""
     """The name of its current export; "" while it does not answer."""
     node: str = ""
-    """Its place in the volume; "" while it has none."""
+    """The name of its block node in QEMU; "" while it is not attached."""
     answered: float = field(default_factory=time.monotonic)
     answers: int = 0
     """The number of consecutive pings answered under the current name."""
@@ -61,14 +62,14 @@ async def export_of(address: str) -> str:
             await reader.readexactly(len(NBD_MAGIC + OPTION_MAGIC) + 2)
             writer.write(struct.pack(">I8sII", 3, OPTION_MAGIC, LIST, 0))
             _magic, _option, kind, length = struct.unpack(">QIII", await reader.readexactly(20))
-            told = await reader.readexactly(length)
+            reply = await reader.readexactly(length)
             writer.write(struct.pack(">8sII", OPTION_MAGIC, ABORT, 0))
         finally:
             writer.close()
     if kind != EXPORT:
         raise EOFError
-    size = int.from_bytes(told[:4])
-    return told[4 : 4 + size].decode()
+    size = int.from_bytes(reply[:4])
+    return reply[4 : 4 + size].decode()
 
 
 class Record:
@@ -81,34 +82,34 @@ class Record:
         """Return what was written last; nothing for a new volume."""
         return dict(json.loads(self._file.read_text())) if self._file.exists() else {}
 
-    def write(self, whole: dict[str, str]) -> None:
+    def write(self, in_sync: dict[str, str]) -> None:
         """Replace it, on disk when this returns."""
         part = self._file.with_suffix(".part")
         with part.open("w") as file:
-            json.dump(whole, file)
+            json.dump(in_sync, file)
             file.flush()
             os.fsync(file.fileno())
         part.replace(self._file)
 
 
-def first(replicas: list[Replica], whole: dict[str, str], waited: bool) -> Replica | None:
+def first(replicas: list[Replica], in_sync: dict[str, str], waited: bool) -> Replica | None:
     """Return a replica with every acknowledged write to start the volume from, or None if the caller must wait.
 
     A replica that kept running since it was recorded missed nothing. If all restarted, choose the one written last.
     """
-    here = [each for each in replicas if each.export]
-    if not whole:  # a new volume: every replica has to be empty
-        new = len(here) == len(replicas) and all(written(each) == 0 for each in here)
-        return here[0] if new else None
-    lasting = [each for each in here if whole.get(each.name) == each.export]
-    if lasting:
-        return lasting[0]
-    recorded = [each for each in here if each.name in whole]
-    return max(recorded, key=written) if recorded and (waited or len(recorded) == len(whole)) else None
+    answering = [each for each in replicas if each.export]
+    if not in_sync:  # a new volume: every replica has to be empty
+        new = len(answering) == len(replicas) and all(written(each) == 0 for each in answering)
+        return answering[0] if new else None
+    still_running = [each for each in answering if in_sync.get(each.name) == each.export]
+    if still_running:
+        return still_running[0]
+    recorded = [each for each in answering if each.name in in_sync]
+    return max(recorded, key=written) if recorded and (waited or len(recorded) == len(in_sync)) else None
 
 
 def written(replica: Replica) -> int:
-    """Return the time of the replica's last write before it started (ns), 0 if there was none."""
+    """Return the time of the replica's last write before it started (ns), or 0. Its export's name begins with that."""
     return int(replica.export.partition("-")[0])
 
 
@@ -117,7 +118,7 @@ class Controller:
 
     def __init__(self, qmp: QMPClient, replicas: list[Replica], record: Record) -> None:
         self._qmp, self._replicas, self._record = qmp, replicas, record
-        self._places, self._serves, self._changing = 0, False, asyncio.Lock()
+        self._nodes_made, self._serves, self._changing = 0, False, asyncio.Lock()
 
     async def run(self, address: str) -> None:
         """Serve the volume at this address, for ever."""
@@ -135,24 +136,24 @@ class Controller:
         return web.json_response({"replicas": states}, status=200 if self._serves else 503)
 
     async def _begin(self, address: str) -> None:
-        whole, began, chosen = self._record.read(), time.monotonic(), None
+        in_sync, began, chosen = self._record.read(), time.monotonic(), None
         while chosen is None:
             await asyncio.sleep(0.1)
-            chosen = first(self._replicas, whole, time.monotonic() - began > ALL_WITHIN_S)
+            chosen = first(self._replicas, in_sync, time.monotonic() - began > ALL_WITHIN_S)
         # A new volume needs no rebuild while its file system is created.
-        begins = [chosen] if whole else self._replicas
+        begins = [chosen] if in_sync else self._replicas
         print(f"the volume begins with {', '.join(each.name for each in begins)}", flush=True)
         nodes = [await self._connect(each) for each in begins]
         members = {"children": nodes, "vote-threshold": 1, "read-pattern": "fifo"}
-        await self._ask("blockdev-add", {"driver": "quorum", "node-name": VOLUME, **members})
+        await self._qmp_command("blockdev-add", {"driver": "quorum", "node-name": VOLUME, **members})
         for replica, node in zip(begins, nodes, strict=True):
             replica.node, replica.state = node, READ_WRITE
-        self._note()
+        self._save_record()
         # One client at a time: mounting a file system twice destroys it.
-        place = {"type": "inet", "data": {"host": address, "port": str(VOLUME_PORT)}}
-        await self._ask("nbd-server-start", {"addr": place, "max-connections": 1})
+        listener = {"type": "inet", "data": {"host": address, "port": str(VOLUME_PORT)}}
+        await self._qmp_command("nbd-server-start", {"addr": listener, "max-connections": 1})
         export = {"type": "nbd", "id": VOLUME, "node-name": VOLUME, "name": VOLUME, "writable": True}
-        await self._ask("block-export-add", export)
+        await self._qmp_command("block-export-add", export)
         self._serves = True
 
     async def _ping(self, replica: Replica) -> None:
@@ -181,7 +182,7 @@ class Controller:
         print(f"{replica.name} has not answered for {GIVEN_UP_S:g} s", flush=True)
         if replica.state == READ_WRITE:  # after the cut, writes continue without it
             replica.state = ERROR
-            self._note()
+            self._save_record()
         cut = ("ss", "--kill", "--tcp", "dst", replica.address, "dport", "=", str(REPLICA_PORT))
         process = await asyncio.create_subprocess_exec(*cut, stdout=asyncio.subprocess.DEVNULL)
         await process.wait()
@@ -202,13 +203,13 @@ class Controller:
             if not any(each.node for each in self._replicas):
                 raise RuntimeError(f"{replica.name}, the last replica, {why}")
             print(f"{replica.name} {why} and is detached", flush=True)
-            self._note()
-            await self._ask("x-blockdev-change", {"parent": VOLUME, "child": await self._slot(node)})
-            await self._ask("blockdev-del", {"node-name": node})
+            self._save_record()
+            await self._qmp_command("x-blockdev-change", {"parent": VOLUME, "child": await self._slot(node)})
+            await self._qmp_command("blockdev-del", {"node-name": node})
 
     async def _slot(self, node: str) -> str:
         """Return the volume's name for a member, which QEMU numbers by itself."""
-        graph: Any = await self._ask("x-debug-query-block-graph")
+        graph: Any = await self._qmp_command("x-debug-query-block-graph")
         names = {each["id"]: each["name"] for each in graph["nodes"]}
         edges = [each for each in graph["edges"] if names[each["parent"]] == VOLUME and names[each["child"]] == node]
         return str(edges[0]["name"])
@@ -224,7 +225,7 @@ class Controller:
                         print(f"{replica.name} was not rebuilt: {error}", flush=True)
                     finally:
                         replica.state = READ_WRITE if replica.node else ERROR
-                        self._note()
+                        self._save_record()
             await asyncio.sleep(PING_S / 4)
 
     async def _rebuild(self, replica: Replica) -> None:
@@ -234,54 +235,54 @@ class Controller:
         try:
             with self._qmp.listener(("BLOCK_JOB_READY", "BLOCK_JOB_COMPLETED", "BLOCK_JOB_CANCELLED")) as job:
                 how = {"sync": "full", "copy-mode": "write-blocking"}
-                await self._ask("blockdev-mirror", {"job-id": COPYING, "device": VOLUME, "target": copy, **how})
+                await self._qmp_command("blockdev-mirror", {"job-id": COPYING, "device": VOLUME, "target": copy, **how})
                 if (await job.get())["event"] != "BLOCK_JOB_READY":
                     raise Lost("it failed during the copy")
                 try:
                     async with self._changing:
                         node = await self._connect(replica)
-                        await self._ask("x-blockdev-change", {"parent": VOLUME, "node": node})
+                        await self._qmp_command("x-blockdev-change", {"parent": VOLUME, "node": node})
                         replica.node = node
                 finally:
-                    await self._ask("block-job-cancel", {"device": COPYING})
+                    await self._qmp_command("block-job-cancel", {"device": COPYING})
                     await job.get()
         finally:
-            await self._ask("blockdev-del", {"node-name": copy})
+            await self._qmp_command("blockdev-del", {"node-name": copy})
         print(f"{replica.name} was rebuilt within {time.monotonic() - began:.1f} s", flush=True)
 
     async def _connect(self, replica: Replica) -> str:
-        self._places += 1
-        node = f"{replica.name}-{self._places}"
+        self._nodes_made += 1
+        node = f"{replica.name}-{self._nodes_made}"
         server = {"type": "inet", "host": replica.address, "port": str(REPLICA_PORT)}
-        await self._ask(
+        await self._qmp_command(
             "blockdev-add", {"driver": "nbd", "node-name": node, "server": server, "export": replica.export}
         )
         return node
 
-    def _note(self) -> None:
+    def _save_record(self) -> None:
         self._record.write({each.name: each.export for each in self._replicas if each.state == READ_WRITE})
 
-    async def _ask(self, command: str, arguments: dict[str, Any] | None = None) -> Any:
+    async def _qmp_command(self, command: str, arguments: dict[str, Any] | None = None) -> Any:
         return await self._qmp.execute(command, arguments)
 
 
 async def main() -> None:
     """Serve until this process or the daemon ends."""
-    told = os.environ
-    places = dict(server.split("=") for server in told["REPLICA_SERVERS"].split())
+    variables = os.environ
+    addresses = dict(server.split("=") for server in variables["REPLICA_SERVERS"].split())
     qmp, socket = QMPClient(VOLUME), Path("qmp.sock")
     socket.unlink(missing_ok=True)
     await qmp.start_server(str(socket))
     daemon = ["qemu-storage-daemon", "--chardev", f"socket,id=qmp,path={socket}", "--monitor", "chardev=qmp"]
     process = await asyncio.create_subprocess_exec("setpriv", "--pdeathsig", "KILL", *daemon)
     await qmp.accept()
-    controller = Controller(qmp, [Replica(*place) for place in places.items()], Record(Path("replicas.json")))
+    controller = Controller(qmp, [Replica(*server) for server in addresses.items()], Record(Path("replicas.json")))
     site = web.Application()
     site.add_routes([web.get("/status", controller.status)])
     runner = web.AppRunner(site, access_log=None)
     await runner.setup()
-    await web.TCPSite(runner, told["ADDRESS"], int(told["PORT"])).start()
-    serving = asyncio.ensure_future(controller.run(told["ADDRESS"]))
+    await web.TCPSite(runner, variables["ADDRESS"], int(variables["PORT"])).start()
+    serving = asyncio.ensure_future(controller.run(variables["ADDRESS"]))
     await asyncio.wait({serving, asyncio.ensure_future(process.wait())}, return_when=asyncio.FIRST_COMPLETED)
     with contextlib.suppress(ProcessLookupError):
         process.kill()
