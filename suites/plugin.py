@@ -1,4 +1,9 @@
-"""Options and fixtures of every suite: a platform that is up, and the recording of a suite's experiment."""
+"""The pytest plug-in of the tests in suites/: their options, their order, and the fixtures that give them a platform.
+
+There are three kinds of test. Conformance tests (fixture `target`) share a running BlinkChamber, except those marked
+`disturbs`, which lock it for themselves. Tests with the fixture `chaos` inject faults. Tests with the fixture
+`recording` judge an experiment that this session runs, or that the `chaosblink run` which started pytest has run.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,10 @@ if TYPE_CHECKING:
 BAD_INPUT = 2
 TARGET = pytest.StashKey[Target]()
 WITH_KILLS = pytest.StashKey[bool]()
-_TURN, _HEIR = pytest.StashKey[ExitStack](), pytest.StashKey[pytest.Item]()
+"""Whether any test of this session injects faults."""
+_INHERITED_LOCK = pytest.StashKey[ExitStack]()
+_NEXT_HOLDER = pytest.StashKey[pytest.Item]()
+"""A disturbing test hands its exclusive lock to the next one; these keys hold that lock and that test."""
 CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
 """Options of a chaos run that a suite knows as well."""
 
@@ -38,17 +46,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("chaosblink")
     group.addoption("--platform", default=DEFAULT_NAME, help="name of the platform that is up")
     for option in CHOICES:
-        kind: dict[str, Any] = {"type": int, "default": option.default}
+        settings: dict[str, Any] = {"type": int, "default": option.default}
         if option.name == "storm":
-            kind["type"] = scalars.whole_duration
+            settings["type"] = scalars.whole_duration
         if option.name == "load":
-            kind["type"] = str
+            settings["type"] = str
         if isinstance(option.default, bool):
-            kind = {"action": "store_true"}
+            settings = {"action": "store_true"}
         elif isinstance(option.default, tuple):
-            kind = {"action": "append", "default": []}
+            settings = {"action": "append", "default": []}
         text = option.metadata["help"].replace("%", "%%")
-        group.addoption(option.metadata["flag"], dest=option.name, help=text, **kind)
+        group.addoption(option.metadata["flag"], dest=option.name, help=text, **settings)
     group.addoption(
         "--soak",
         type=int,
@@ -92,22 +100,24 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             options = _options(config)
             chosen = [each.name for each in plan.ordered(_chosen(options, warnings.warn), options.seed)]
 
-    def turn(item: pytest.Item) -> tuple[int, int]:
+    def order(item: pytest.Item) -> tuple[int, int]:
         if _disturbs(item):
             return 0, 0
         if name := _experiment(item):
             return 4, chosen.index(name)
-        return 3 if _kills(item) else 2 if _uses_platform(item) else 1, 0
+        if _injects_faults(item):
+            return 3, 0
+        return (2, 0) if _uses_platform(item) else (1, 0)
 
     soak = config.getoption("--soak")
-    left = [
+    selected = [
         item for item in items if _experiment(item) in (None, *chosen) and (soak or not item.get_closest_marker("soak"))
     ]
     if config.option.markexpr != "kind":
-        left = [item for item in left if not item.get_closest_marker("kind")]
-    config.hook.pytest_deselected(items=[item for item in items if item not in left])
-    items[:] = sorted(left, key=turn)
-    config.stash[WITH_KILLS] = any(map(_kills, items))
+        selected = [item for item in selected if not item.get_closest_marker("kind")]
+    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+    items[:] = sorted(selected, key=order)
+    config.stash[WITH_KILLS] = any(map(_injects_faults, items))
     if config.stash[WITH_KILLS] and not under_way:
         _hand_on_options(config)
 
@@ -133,27 +143,27 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
     with _refusals(), ExitStack() as held:
         target = _opened(item.config)
-        if item.config.stash[WITH_KILLS] and not _kills(item):
+        if item.config.stash[WITH_KILLS] and not _injects_faults(item):
             from chaosblink.testing import command
 
             held.enter_context(command.turn(item.config.stash[SHARED], alone=False))
             held.enter_context(job.shared(target))
-        if _TURN in item.stash:
-            held.push(item.stash[_TURN])
-        elif _not_here(item, target):
+        if _INHERITED_LOCK in item.stash:
+            held.push(item.stash[_INHERITED_LOCK])
+        elif _why_not_here(item, target):
             return (yield)
         else:
             held.enter_context(job.turn(target, alone=_disturbs(item)))
         result = yield
-        if heir := item.stash.get(_HEIR, None):  # or else a long test of another worker could slip in
-            heir.stash[_TURN] = held.pop_all()
+        if successor := item.stash.get(_NEXT_HOLDER, None):  # or else a long test of another worker could slip in
+            successor.stash[_INHERITED_LOCK] = held.pop_all()
         return result
 
 
 def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
     """Let a disturbing test pass its lock on to the next one."""
     if nextitem and _disturbs(item) and _disturbs(nextitem) and not item.config.stash[WITH_KILLS]:
-        item.stash[_HEIR] = nextitem
+        item.stash[_NEXT_HOLDER] = nextitem
 
 
 @pytest.fixture(scope="session")
@@ -194,7 +204,7 @@ def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
 @pytest.fixture
 def target(request: pytest.FixtureRequest, shared_platform: Target) -> Target:
     """The platform for one conformance test; skips the test if this platform lacks what it needs."""
-    if why := _not_here(request.node, shared_platform):
+    if why := _why_not_here(request.node, shared_platform):
         from blinkchamber.conformance.exposure import does_not_apply
 
         does_not_apply(why)
@@ -240,11 +250,11 @@ def _disturbs(item: pytest.Item) -> bool:
     return _uses_platform(item) and item.get_closest_marker("disturbs") is not None
 
 
-def _kills(item: pytest.Item) -> bool:
+def _injects_faults(item: pytest.Item) -> bool:
     return "chaos" in getattr(item, "fixturenames", ())
 
 
-def _not_here(item: pytest.Item, target: Target) -> str:
+def _why_not_here(item: pytest.Item, target: Target) -> str:
     """Return why a test cannot run on this platform; empty when it can.
 
     A component may be switched off: that of the parameter `component`, or one after which a fixture is named.
@@ -264,7 +274,7 @@ def _experiment(item: pytest.Item) -> str | None:
 
 
 def _progress(config: pytest.Config) -> Callable[[str], None]:
-    """Return what prints past pytest's capture: a silent half minute of a round looks like a hang."""
+    """Return a function that prints past pytest's capture, because a silent round looks like a hang."""
     capture = config.pluginmanager.getplugin("capturemanager")
     terminal: Any = config.pluginmanager.getplugin("terminalreporter")
 

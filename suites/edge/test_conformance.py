@@ -16,7 +16,7 @@ import pytest
 from blinkchamber.components.edge import HOST, METRICS_PORT
 from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.components.vault import HOST as VAULT_HOST
-from blinkchamber.conformance.wire import can_speak, version
+from blinkchamber.conformance.tls_versions import can_speak, version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target, name_at
 

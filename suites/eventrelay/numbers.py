@@ -1,11 +1,11 @@
-"""Reads the metrics of the event relay's instances, and counts by queue."""
+"""Reads the event relay's metrics for its conformance tests, and adds and subtracts counts by queue."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
 from blinkchamber.components.eventrelay import Eventrelay
-from blinkchamber.conformance import wire
+from blinkchamber.conformance import metrics_page
 from chaosblink.platforms import Instance, Target
 from suites.eventrelay.queues import QUEUES
 
@@ -18,7 +18,7 @@ def page(target: Target, instance: Instance, path: str = "/metrics") -> str:
 
 def number(target: Target, instance: Instance, name: str) -> float:
     """Return the value of a metric without labels."""
-    (sample,) = wire.samples(page(target, instance), name)
+    (sample,) = metrics_page.samples(page(target, instance), name)
     return sample.value
 
 
@@ -26,7 +26,7 @@ def by_queue(target: Target, instances: list[Instance], name: str) -> dict[str, 
     """Return a metric by queue, summed over instances; a queue without a sample counts as 0."""
     sums = dict.fromkeys(QUEUES, 0.0)
     for instance in instances:
-        for sample in wire.samples(page(target, instance), name):
+        for sample in metrics_page.samples(page(target, instance), name):
             sums[sample.labels["queue"]] += sample.value
     return sums
 

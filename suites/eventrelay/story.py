@@ -97,13 +97,13 @@ def lived(target: Target) -> Story:
     """
     with database(target, "zitadel") as store, database(target, "chaos") as consumer:
         since = _value(store, b"SELECT extract(epoch FROM clock_timestamp())")
-        with api(target) as client, added(target, client) as (person, identity):
+        with api(target) as client, added(target, client) as (person, user_id):
             asyncio.run(_logs_in(target, person))
             session = opened(client, person.login_name)
             _mistypes(client, session)
             ended(client, session)
-        asked = {"since": since, "person": identity, "aggregates": [identity, session]}
-        written = [Written(*row) for row in store.execute(_WRITTEN, asked).fetchall()]
+        parameters = {"since": since, "person": user_id, "aggregates": [user_id, session]}
+        written = [Written(*row) for row in store.execute(_WRITTEN, parameters).fetchall()]
         return Story(written, _awaited(consumer, [event.id for event in written]))
 
 
@@ -125,11 +125,11 @@ def added(target: Target, client: httpx.Client) -> Iterator[tuple[Person, str]]:
         "email": {"email": name, "isVerified": True},
         "password": {"password": password},
     }
-    identity = str(client.post("/v2/users/human", json=body).raise_for_status().json()["userId"])
+    user_id = str(client.post("/v2/users/human", json=body).raise_for_status().json()["userId"])
     try:
-        yield replace(people(login_route(target))[0], login_name=name, password=password), identity
+        yield replace(people(login_route(target))[0], login_name=name, password=password), user_id
     finally:
-        client.delete(f"/v2/users/{identity}").raise_for_status()
+        client.delete(f"/v2/users/{user_id}").raise_for_status()
 
 
 def opened(client: httpx.Client, login_name: str) -> str:

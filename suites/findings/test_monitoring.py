@@ -14,8 +14,8 @@ import pytest
 from blinkchamber.components.monitoring import Prometheus
 from blinkchamber.components.vault import HOST, Vault
 from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.metrics_page import fires, names, samples
 from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults
-from blinkchamber.conformance.wire import fires, names, samples
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target

@@ -1,6 +1,6 @@
-"""The contract for users: logins, sessions, refresh, introspection, revocation, logout.
+"""Tests of what ZITADEL's API offers to users: logins, sessions, refresh, introspection, revocation and logout.
 
-Imported by test modules with the fixtures `issuer` and `person`.
+They hold for ZITADEL and for its stand-in. Test modules import them, and supply the fixtures `issuer` and `person`.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ def test_the_official_sdk_and_authlib_log_a_person_in(issuer: Issuer, person: Pe
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     claims = login.claims(tokens)
-    told = issuer.userinfo(tokens["access_token"]).json()
-    assert (claims["sub"], told["sub"]) == (person.user_id, person.user_id)
-    assert (claims["amr"], told["email"], told["name"]) == (["pwd"], person.login_name, "Ada Lovelace")
+    answer = issuer.userinfo(tokens["access_token"]).json()
+    assert (claims["sub"], answer["sub"]) == (person.user_id, person.user_id)
+    assert (claims["amr"], answer["email"], answer["name"]) == (["pwd"], person.login_name, "Ada Lovelace")
 
 
 def test_the_login_page_sees_what_the_application_asked_for(issuer: Issuer) -> None:
@@ -43,9 +43,9 @@ def test_a_login_page_that_gives_up_sends_the_error_home(issuer: Issuer) -> None
     )
     request = sdk.OIDCServiceCreateCallbackRequest(auth_request_id=login.request_id, error=error)
     url = issuer.sdk.oidc.create_callback(request).callback_url
-    told = parse_qs(urlsplit(url).query)
+    answer = parse_qs(urlsplit(url).query)
     assert url.startswith(CALLBACK)
-    assert (told["error"], told["state"]) == (["access_denied"], [login.state])
+    assert (answer["error"], answer["state"]) == (["access_denied"], [login.state])
     with pytest.raises(sdk.ApiError) as refused:
         issuer.sdk.oidc.create_callback(request)
     assert refused.value.response_body["code"] == "failed_precondition"
@@ -139,9 +139,9 @@ def test_a_refresh_may_narrow_the_scope_and_never_widen_it(issuer: Issuer, perso
 def test_introspection_follows_revocation(issuer: Issuer, person: Person) -> None:
     login = Login(issuer).ready(person)
     tokens = login.fetch()
-    told = issuer.introspect(tokens["access_token"])
-    assert (told["active"], told["sub"], told["client_id"]) == (True, person.user_id, issuer.client_id)
-    assert told["exp"] > told["iat"]
+    answer = issuer.introspect(tokens["access_token"])
+    assert (answer["active"], answer["sub"], answer["client_id"]) == (True, person.user_id, issuer.client_id)
+    assert answer["exp"] > answer["iat"]
     revoked = login.party.revoke_token(issuer.metadata["revocation_endpoint"], token=tokens["refresh_token"])
     assert revoked.status_code == 200
     assert issuer.introspect(tokens["access_token"]) == {"active": False}

@@ -148,9 +148,9 @@ def test_unknown_client_and_foreign_address_are_never_redirected_to(issuer: Issu
 )
 def test_other_mistakes_are_told_to_the_application(issuer: Issuer, changed: dict[str, str], error: str) -> None:
     answer = issuer.http.get("/oauth/v2/authorize", params=AUTHORIZE | {"client_id": issuer.client_id} | changed)
-    told = parse_qs(urlsplit(answer.headers["location"]).query)
+    query = parse_qs(urlsplit(answer.headers["location"]).query)
     assert answer.headers["location"].startswith(CALLBACK)
-    assert (answer.status_code, told["error"], told["state"]) == (302, [error], ["xyz"])
+    assert (answer.status_code, query["error"], query["state"]) == (302, [error], ["xyz"])
 
 
 def test_a_request_for_another_host_finds_no_instance(issuer: Issuer) -> None:

@@ -12,7 +12,7 @@ import pytest
 from blinkchamber.components.vault import HOST, Vault, is_hashicorp
 from blinkchamber.conformance.exposure import deployed, does_not_apply, held, inside
 from blinkchamber.conformance.fresh_vault import vault_as
-from blinkchamber.conformance.wire import can_speak, version
+from blinkchamber.conformance.tls_versions import can_speak, version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until

@@ -32,11 +32,11 @@ class Browser:
         self._numbers = count(1)
 
     async def __aenter__(self) -> Browser:
-        told = await asyncio.to_thread(
+        port_and_path = await asyncio.to_thread(
             until, lambda: self._port_file.read_text().split(), STARTS_S, "the browser starts"
         )
         self._http = aiohttp.ClientSession()
-        async with self._http.put(f"http://127.0.0.1:{told[0]}/json/new?about:blank") as answer:
+        async with self._http.put(f"http://127.0.0.1:{port_and_path[0]}/json/new?about:blank") as answer:
             page = await answer.json()
         self._socket = await self._http.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0)
         return self

@@ -61,8 +61,8 @@ def test_the_command_prints_json_and_its_exit_code_is_the_answer(tmp_path: Path)
 
 
 def test_a_user_of_docker_needs_no_root_for_kind(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(doctor, "_said", lambda *_: "go1.26")
+    monkeypatch.setattr(doctor, "_output", lambda *_: "go1.26")
     monkeypatch.setattr(doctor.os, "geteuid", lambda: 65534)
     monkeypatch.setattr(doctor.os, "access", lambda *_: False)
     monkeypatch.setattr(doctor.network, "namespaces_possible", lambda: False)
-    assert doctor.possible([*doctor._user(), *doctor._kind()])[KIND] == []
+    assert doctor.possible([*doctor._privilege_checks(), *doctor._kind_checks()])[KIND] == []

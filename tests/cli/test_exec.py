@@ -53,7 +53,7 @@ def layout() -> Layout:
 
 def test_psql_finds_the_server_and_its_password_file(layout: Layout, tmp_path: Path) -> None:
     (server, *_), (pool, *_) = layout.instances("postgresql"), layout.instances("pgpool")
-    found = [platform_commands._clients(each, environment(layout, tmp_path, each)) for each in (server, pool)]
+    found = [platform_commands._client_variables(each, environment(layout, tmp_path, each)) for each in (server, pool)]
     assert [(each["PGHOST"], each["PGUSER"]) for each in found] == [
         (server.address, "postgres"),
         (pool.address, "pgpool"),
@@ -74,7 +74,7 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
     program.write_text('#!/bin/sh\necho "$* ${REDISCLI_AUTH-none}"\n')
     program.chmod(0o755)
     variables["PATH"] = f"{tmp_path}:{variables['PATH']}"
-    variables |= platform_commands._clients(instance, variables)
+    variables |= platform_commands._client_variables(instance, variables)
     done = subprocess.run(["sh", "-c", "redis-cli ping"], env=variables, capture_output=True, text=True, check=True)
     assert done.stdout == f"-h {instance.address} -p {instance.port} ping {password}\n"
     assert variables["PATH"].startswith(f"{PLATFORM}/")

@@ -1,4 +1,8 @@
-"""What the two `Target`s of BlinkChamber, local and in a cluster, have in common."""
+"""The base class of BlinkChamber's two `Target`s, the local one and the one in a cluster.
+
+A `Target` is the engine's view of the platform under test. Both are deployed from the values of the same Helm chart,
+which they hold as `settings`, so everything that follows from those values is answered here.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,8 @@ class ChartTarget(Target):
         return services(self)
 
     def facts(self) -> dict[str, Any]:
-        from chaosblink.recording.files import ADDED  # only a run needs the checkers
+        """Return what a run stores about the platform: its versions, its stand-ins and the words for its report."""
+        from chaosblink.recording.files import ADDED  # only a run needs it
 
         facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
         facts["stand_ins"] = stand_ins.of(self) | stand_ins.SCRIPTS
@@ -39,6 +44,7 @@ class ChartTarget(Target):
         return facts
 
     def lighter(self) -> str:
+        """Return the option that leaves out all optional parts; empty if none is deployed."""
         parts = [f"{part}.enabled=false" for part in capacity.PARTS if self.settings.get(part, {}).get("enabled")]
         return f"--set {','.join(parts)}" if parts else ""
 

@@ -1,4 +1,7 @@
-"""Records which job has created a platform, so that the job's clean-up removes no other."""
+"""Records which CI job has created a platform, so that the job's clean-up removes no other.
+
+A job names itself in CHAOSBLINK_CREATOR. The name is kept in a file in the platform's state folder.
+"""
 
 from __future__ import annotations
 

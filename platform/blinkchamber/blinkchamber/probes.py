@@ -64,19 +64,19 @@ def restored() -> dict[str, float]:
 
     Returns the seconds each took; what came back is in the round's `restored.jsonl`.
     """
-    took: dict[str, float] = {}
+    seconds: dict[str, float] = {}
     folder = os.environ.get(ROUND)
     with failing():
         backups = Backups(open_target())
         with ExitStack() as servers:
             for store in RESTORED_PORTS:
-                took[store] = servers.enter_context(backups.restored(store))
-                mark("restored", {"store": store, "seconds": took[store]})
+                seconds[store] = servers.enter_context(backups.restored(store))
+                mark("restored", {"store": store, "seconds": seconds[store]})
             if folder:
                 spec = read_spec(Path(folder) / "workload.json")
-                found = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
-                write_lines(Path(folder) / RESTORED, found)
-    return took
+                reads = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
+                write_lines(Path(folder) / RESTORED, reads)
+    return seconds
 
 
 def on_a_worker(victim: str) -> bool:

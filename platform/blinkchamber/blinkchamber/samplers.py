@@ -1,10 +1,14 @@
-"""Measures CPU and memory of each instance of a local platform, and the CPU of all other programs."""
+"""Measures CPU and memory of each instance of a local platform, and the CPU of all other programs.
+
+During a round, the engine's observer calls `LocalSampler.sample` at intervals and records the `cpu` events.
+"""
 
 from __future__ import annotations
 
 import os
 import time
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from chaosblink.history import OTHERS, Event
 from chaosblink.observer import machine
@@ -38,7 +42,7 @@ def read_processes() -> dict[int, Process]:
 
 
 class CpuSampler:
-    """Each instance's CPU since the last sample, in percent of one core, and its processes' resident bytes.
+    """Measures each instance's CPU since the last sample, in percent of one core, and its processes' resident bytes.
 
     `rss` counts memory that processes share once for each of them.
     """
@@ -56,11 +60,11 @@ class CpuSampler:
         events = []
         for name, pids in members.items():
             total = sum(processes[pid].cpu_s for pid in pids)
-            at, before = self._before.get(name, (0, 0.0))
+            previous_ns, previous_total = self._before.get(name, (0, 0.0))
             self._before[name] = (now, total)
-            if at:
+            if previous_ns:
                 # Counters reset after a kill, so a negative difference counts as zero.
-                percent = max(0.0, total - before) / ((now - at) / 1e9) * 100
+                percent = max(0.0, total - previous_total) / ((now - previous_ns) / 1e9) * 100
                 rss = sum(processes[pid].rss for pid in pids)
                 events.append(Event(now, "cpu", {"instance": name, "percent": round(percent, 1), "rss": rss}))
         return events
@@ -76,13 +80,13 @@ class CpuSampler:
 
     def _owner(self, process: Process) -> str | None:
         """Return the instance of a process, None if it has none."""
-        life = (process.pid, process.started)
+        identity = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
         # It leaves both when it exits, but its CPU time still belongs to its instance.
-        if life not in self._owners or since_boot() - process.started * TICK_S < 2:
-            found = self._by_namespace(process.pid) or self._by_directory(process.pid)
-            self._owners[life] = found or self._owners.get(life)
-        return self._owners[life]
+        if identity not in self._owners or since_boot() - process.started * TICK_S < 2:
+            owner = self._by_namespace(process.pid) or self._by_directory(process.pid)
+            self._owners[identity] = owner or self._owners.get(identity)
+        return self._owners[identity]
 
     def _by_namespace(self, pid: int) -> str | None:
         return self._namespaces.get(_inode(f"/proc/{pid}/ns/net")) if self._namespaces else None
@@ -91,10 +95,10 @@ class CpuSampler:
         if not self._directories:
             return None
         try:
-            home = os.readlink(f"/proc/{pid}/cwd") + "/"  # noqa: PTH115
+            cwd = os.readlink(f"/proc/{pid}/cwd") + "/"  # noqa: PTH115
         except OSError:
             return None
-        return next((name for place, name in self._directories.items() if home.startswith(place)), None)
+        return next((name for directory, name in self._directories.items() if cwd.startswith(directory)), None)
 
 
 def _inode(path: str) -> int:
@@ -104,8 +108,16 @@ def _inode(path: str) -> int:
         return -1
 
 
+class _Reading(NamedTuple):
+    """CPU seconds used so far: by the whole machine, and by each instance, the `run` and the `kernel`."""
+
+    at_ns: int
+    machine_s: float
+    own_s: dict[str, float]
+
+
 class OthersSampler:
-    """CPU of all others since the last sample, in percent of one core; `run` is the pid from which the run descends.
+    """Measures the CPU of all other programs since the last sample, in percent of one core.
 
     Clients have a higher priority and do not notice when servers starve, so this must be measured. It is the machine's
     whole CPU use (with what a hypervisor stole) minus that of the platform, the run and the kernel's own threads. So it
@@ -113,32 +125,34 @@ class OthersSampler:
     """
 
     def __init__(self, run: int) -> None:
+        """`run` is the pid from which all processes of the run descend."""
         self._run = run
-        self._before: tuple[int, float, dict[str, float]] | None = None
-        self._members: list[Process] = []
+        self._previous: _Reading | None = None
+        self._previous_servers: list[Process] = []
 
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
-        """One `cpu` event of `others`, none the first time; `members` are the pids of each instance."""
-        now, busy = time.monotonic_ns(), machine.busy_s(*COUNTED)
-        totals = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
-        taken = {pid for pids in members.values() for pid in pids}
-        ours = [p.cpu_s for p in processes.values() if p.pid not in taken and self._descends(p, processes)]
-        kernel = [p.cpu_s for p in processes.values() if p.kernel]
-        totals |= {"run": sum(ours), "kernel": sum(kernel)}
-        before, self._before = self._before, (now, busy, totals)
-        orphaned = sum(p.cpu_s for p in self._members if p.pid not in taken and p.parent not in taken)
-        self._members = [processes[pid] for pid in taken]
-        if not before:
-            return []
-        at, was_busy, had = before
-        used = {name: total - had.get(name, total) for name, total in totals.items()}
-        if orphaned > ORPHANED_S or any(used[name] < -TICK_S for name in members):
-            return []  # an instance's counters vanished with its processes, and its work would count as others'
-        others_s = busy - was_busy - sum(max(0.0, each) for each in used.values())
-        return [Event(now, "cpu", {"instance": OTHERS, "rss": 0, **machine.share(others_s, now - at)})]
+        """Return one `cpu` event of `others`, or none the first time; `members` are the pids of each instance."""
+        now, machine_s = time.monotonic_ns(), machine.busy_s(*COUNTED)
+        servers = {pid for pids in members.values() for pid in pids}
+        own_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
+        own_s["run"] = sum(
+            p.cpu_s for p in processes.values() if p.pid not in servers and self._is_of_run(p, processes)
+        )
+        own_s["kernel"] = sum(p.cpu_s for p in processes.values() if p.kernel)
+        orphaned_s = sum(p.cpu_s for p in self._previous_servers if p.pid not in servers and p.parent not in servers)
 
-    def _descends(self, process: Process, processes: Mapping[int, Process]) -> bool:
-        found: Process | None = process
-        while found is not None and found.pid != self._run:
-            found = processes.get(found.parent)
-        return found is not None
+        previous, self._previous = self._previous, _Reading(now, machine_s, own_s)
+        self._previous_servers = [processes[pid] for pid in servers]
+        if not previous:
+            return []
+        used_s = {name: total - previous.own_s.get(name, total) for name, total in own_s.items()}
+        if orphaned_s > ORPHANED_S or any(used_s[name] < -TICK_S for name in members):
+            return []  # an instance's counters vanished with its processes, and its work would count as others'
+        others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
+        return [Event(now, "cpu", {"instance": OTHERS, "rss": 0, **machine.share(others_s, now - previous.at_ns)})]
+
+    def _is_of_run(self, process: Process, processes: Mapping[int, Process]) -> bool:
+        ancestor: Process | None = process
+        while ancestor is not None and ancestor.pid != self._run:
+            ancestor = processes.get(ancestor.parent)
+        return ancestor is not None

@@ -248,13 +248,13 @@ NEXT_CA = Authority("next", generated.LIFETIME).certificate().decode()
 
 def test_an_upgrade_replaces_pods_for_new_certificates_but_not_for_a_renewed_ca(api: Api, kept: Kept) -> None:
     release, usual = release_on(api), {"certManager": False}
-    first = release._generated({"tls": usual})["tls"]
+    first = release._ensure_generated({"tls": usual})["tls"]
     replace_ca(api)
     for given in (first, {"caBundle": first["caBundle"]}):  # earlier releases had no checksum
-        second = release._generated({"tls": usual | given})["tls"]
+        second = release._ensure_generated({"tls": usual | given})["tls"]
         assert (second["caBundle"] == first["caBundle"], second["caChecksum"]) == (False, first["caChecksum"])
     del kept.secrets["ingress", "edge-tls"]
-    assert release._generated({"tls": usual | second})["tls"]["caChecksum"] != first["caChecksum"]
+    assert release._ensure_generated({"tls": usual | second})["tls"]["caChecksum"] != first["caChecksum"]
 
 
 def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
@@ -304,9 +304,9 @@ def test_a_purge_spares_the_namespaces_that_were_there_before() -> None:
     owners = {"app.kubernetes.io/part-of": "blinkchamber-platform"}
     cluster = Namespaces(database={}, identity=dict(owners), videos=dict(owners))
     release = release_on(cluster)
-    release._namespaces(allow_chaos=False)
+    release._create_namespaces(allow_chaos=False)
     assert cluster.labels.keys() == {*generated.HOLDERS, "videos"}
-    release._namespaces(allow_chaos=False)
+    release._create_namespaces(allow_chaos=False)
     release._purge(within=1)
     assert cluster.labels == {"database": {}, "identity": owners, "videos": owners}
 

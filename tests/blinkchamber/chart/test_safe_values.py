@@ -52,7 +52,7 @@ def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
     monkeypatch.setattr(release, "Applier", lambda _: None)
     monkeypatch.setattr(release, "settle", lambda *_: None)
     monkeypatch.setattr(release, "rendered", lambda _: [])
-    monkeypatch.setattr(release.Release, "_generated", lambda *_: {})
+    monkeypatch.setattr(release.Release, "_ensure_generated", lambda *_: {})
 
     def upgraded(context: str, defaults: Values, chosen: Values) -> Values:
         given: Values = {}

@@ -165,6 +165,6 @@ def test_an_early_zitadel_gets_its_application_through_the_first_api(
     monkeypatch.setattr(zitadel, "handle_request", answer)
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client:
-        setup = zitadel_setup._guest_setup(client, ORDER.admin_token, 0)
+        setup = zitadel_setup.guest_setup(client, ORDER.admin_token, 0)
         account = setup.run(["user-0@blinkchamber.test"], ORDER.user_password, zitadel_setup.in_days(7))
     assert (account["client_id"], first_api, fake.seen["userinfo"]) == (CLIENT, {}, 1)

@@ -15,10 +15,10 @@ import filelock
 import pytest
 
 from blinkchamber.chart.certificates import Authority
-from blinkchamber.conformance import job
-from blinkchamber.conformance import wire as tls
+from blinkchamber.conformance import job, tls_versions
+from blinkchamber.conformance.metrics_page import fires, names, samples
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
-from blinkchamber.conformance.wire import fires, names, samples, wire
+from blinkchamber.conformance.wire import wire
 from chaosblink.judgement.verdicts import CONFORMANCE, judge
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.waiting import Timeout
@@ -60,7 +60,7 @@ def test_a_disturbing_test_has_the_platform_alone(target: Target, monkeypatch: p
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1, ssl.TLSVersion.TLSv1_2])
 def test_the_client_supports_the_tls_versions_it_reports_as_refused(version: ssl.TLSVersion) -> None:
-    assert tls.can_speak(version)
+    assert tls_versions.can_speak(version)
 
 
 def test_a_refusal_of_old_tls_is_detected(tmp_path: Path) -> None:
@@ -69,8 +69,8 @@ def test_a_refusal_of_old_tls_is_detected(tmp_path: Path) -> None:
     context.load_cert_chain(tmp_path / "tls.pem")
     with socket.create_server(("127.0.0.1", 0)) as listener:
         for version, agreed in ((ssl.TLSVersion.TLSv1_1, ""), (ssl.TLSVersion.TLSv1_2, "TLSv1.2")):
-            threading.Thread(target=tls._serve_one, args=(listener, context), daemon=True).start()
-            assert tls.version("127.0.0.1", listener.getsockname()[1], version) == agreed
+            threading.Thread(target=tls_versions._serve_one, args=(listener, context), daemon=True).start()
+            assert tls_versions.version("127.0.0.1", listener.getsockname()[1], version) == agreed
 
 
 def test_the_wire_records_both_directions() -> None:

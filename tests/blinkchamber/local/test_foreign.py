@@ -38,7 +38,7 @@ def links(monkeypatch: pytest.MonkeyPatch) -> tuple[list[dict[str, str]], list[s
     ("alias", "removed"), [("", {"netns", "link", "route"}), ("other@0", {"netns"}), ("stale@0", set())]
 )
 def test_down_spares_the_names_and_addresses_that_another_platform_has_taken(state, links, alias, removed) -> None:
-    links[0].append({"ifname": f"{network.LEG}7", "ifalias": alias})
+    links[0].append({"ifname": f"{network.INTERFACE_PREFIX}7", "ifalias": alias})
     bring_up.down("stale")
     assert ({command.split()[0] for command in links[1]}, state.exists()) == (removed, False)
 

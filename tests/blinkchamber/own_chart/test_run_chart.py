@@ -116,7 +116,7 @@ def world(tmp_path, monkeypatch):
     set_up = SimpleNamespace(advance=lambda: None, vault_is_open=False, waits_for="", platform=lambda: ENTRIES)
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "users-kubeconfig"))
-    monkeypatch.setattr(cluster_life, "_script", made.script)
+    monkeypatch.setattr(cluster_life, "run_script", made.script)
     monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     monkeypatch.setattr(images, "kept", lambda: tmp_path)
     monkeypatch.setattr(cluster.Kind, "kubectl", lambda _, verb, *__: verb == "apply" and made.step(verb))

@@ -55,7 +55,7 @@ def zitadel(monkeypatch):
                 server.tokens[number] = f"secret-{number}"
                 return dict(zip(own_chart_zitadel.TOKEN_KEYS, (f"secret-{number}", number), strict=True))
 
-        monkeypatch.setattr(zitadel_setup, "_guest_setup", lambda *_: Setup())
+        monkeypatch.setattr(zitadel_setup, "guest_setup", lambda *_: Setup())
         monkeypatch.setattr(pods, "_certificate", lambda _: None)
         monkeypatch.setattr(api, "connect", lambda _: shop.api)
         monkeypatch.setattr(described_rights, "revoke", lambda _: None)

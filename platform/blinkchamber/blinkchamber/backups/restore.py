@@ -1,4 +1,7 @@
-"""Makes backups for an experiment or a drill, and restores them into servers beside the platform."""
+"""Makes backups of a local platform's stores, and restores them into temporary servers beside the live ones.
+
+The work is done by the scripts of the backup server (platform/chart/files/backup), which run in its namespace.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,9 @@ ARCHIVED_WITHIN_S = 60.0
 MADE_WITHIN_S = 120.0
 """Seconds to wait for a backup, because a new platform has none yet."""
 READY = "ready "
+"""Begins the line with which a restore script reports success, followed by its duration in milliseconds."""
 RESTORED = "restored"
+"""The role of a restored server in a round's final reads."""
 
 
 class Backups:
@@ -67,17 +72,17 @@ class Backups:
         drill = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
         with drill:
             assert drill.stdout is not None
-            said: list[str] = []
-            for told in drill.stdout:
-                if told.startswith(READY):
+            output: list[str] = []
+            for line in drill.stdout:
+                if line.startswith(READY):
                     break
-                said.append(told)
-                sys.stderr.write(told)
+                output.append(line)
+                sys.stderr.write(line)
             else:
-                why = what_went_wrong("".join(said)) or "the drill gave no reason"
+                why = what_went_wrong("".join(output)) or "the drill gave no reason"
                 raise PlatformError(f"the backup of {store} could not be restored: {why}")
             try:
-                yield int(told.removeprefix(READY)) / 1000
+                yield int(line.removeprefix(READY)) / 1000
             finally:
                 drill.communicate()
 
@@ -87,29 +92,29 @@ class Backups:
         return replace(self.place, component=name, port=PORTS[name] + int(number or 1) - 1)
 
     def until_there(self) -> None:
-        """Wait until the newest full backup is older than now, by whole seconds."""
-        asked = "SELECT count(*) FROM backups WHERE kind = 'full' AND finished < now() - interval '2 s'"
+        """Wait until a full backup has been finished for two seconds, because restore times are whole seconds."""
+        query = "SELECT count(*) FROM backups WHERE kind = 'full' AND finished < now() - interval '2 s'"
 
-        def there() -> bool:
+        def exists() -> bool:
             try:
                 with Postgresql(self._target).administrator(self._target.instances("postgresql")[0]) as connection:
-                    row = connection.execute(asked).fetchone()
+                    row = connection.execute(query).fetchone()
             except psycopg.Error:
                 return False
             return bool(row and row[0])
 
-        require(there, MADE_WITHIN_S, "a full backup is there", every=0.2)
+        require(exists, MADE_WITHIN_S, "a full backup is there", every=0.2)
 
     def _archive(self) -> None:
         """Switch to a new WAL segment, and wait until the old one is in the repository."""
         server = Postgresql(self._target)
-        with server.administrator(resolve(self._target, "postgresql/primary")[0]) as asked:
-            row = asked.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
+        with server.administrator(resolve(self._target, "postgresql/primary")[0]) as connection:
+            row = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
         assert row is not None
-        with server.administrator(self.place) as asked:
+        with server.administrator(self.place) as connection:
 
             def archived() -> bool:
-                last = asked.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
+                last = connection.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
                 return bool(last and last[0] and last[0] >= row[0])
 
             require(archived, ARCHIVED_WITHIN_S, f"the repository has {row[0]}", every=0.2)
@@ -120,7 +125,7 @@ class Backups:
 
 
 def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
-    """Return what a server that was restored from a backup holds of a store; never raises, as `read_all`."""
+    """Return the ids that a restored server holds of a round's writes; a failure is part of the result."""
     reader = stores.of(spec, store)
     try:
         reader.position(server)  # a store may log in here

@@ -1,4 +1,7 @@
-"""A restore drill: write marks, make a backup, write more marks, and expect only the first ones to be restored."""
+"""`chaosblink restore-drill`: proves that the backup of each store can be restored.
+
+The drill writes random ids (marks), makes a backup, and writes more marks. Only the first ones must come back.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,9 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 
 MARKS = 200
+"""The number of marks before the backup, and after it."""
 NAME = "restore-drill"
+"""The name of the drill's secret in Vault and of its set in Redis."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,8 +72,8 @@ def restore_drill(target: Target) -> Iterator[Drill]:
             moment = datetime.now(UTC).isoformat()
             marked.write(later)
         with backups.restored(store, moment) as seconds:
-            found = marked.read(backups)
-        yield Drill(store, seconds, len(before & found), len(before - found), len(later & found))
+            restored = marked.read(backups)
+        yield Drill(store, seconds, len(before & restored), len(before - restored), len(later & restored))
 
 
 class Rows(Marked):
@@ -78,21 +83,21 @@ class Rows(Marked):
         self._server = Postgresql(target)
 
     def write(self, marks: set[str]) -> None:
-        with self._server.client() as asked:
-            asked.execute("CREATE TABLE IF NOT EXISTS restore_drill (id text PRIMARY KEY)")
+        with self._server.client() as client:
+            client.execute("CREATE TABLE IF NOT EXISTS restore_drill (id text PRIMARY KEY)")
             for mark in marks:
-                asked.execute("INSERT INTO restore_drill VALUES (%s)", [mark])
+                client.execute("INSERT INTO restore_drill VALUES (%s)", [mark])
 
     def moment(self) -> str:
-        with self._server.client() as asked:
-            found = asked.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.1)").fetchone()
-            asked.execute("SELECT pg_sleep(0.1)")
-        assert found is not None
-        return str(found[0])
+        with self._server.client() as client:
+            row = client.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.1)").fetchone()
+            client.execute("SELECT pg_sleep(0.1)")
+        assert row is not None
+        return str(row[0])
 
     def read(self, backups: Backups) -> set[str]:
-        with self._server.client(backups.server("postgresql")) as asked:
-            return {row[0] for row in asked.execute("SELECT id FROM restore_drill").fetchall()}
+        with self._server.client(backups.server("postgresql")) as client:
+            return {row[0] for row in client.execute("SELECT id FROM restore_drill").fetchall()}
 
 
 class Secrets(Marked):
@@ -110,10 +115,10 @@ class Secrets(Marked):
         return set(read(f"chaos/{NAME}", raise_on_deleted_version=True)["data"]["data"])
 
     def _client(self, backups: Backups | None = None) -> Any:
-        asked = Vault(self._target).client(backups.server("vault") if backups else None)
-        half = {name: self._target.secret(f"chaos-{name.replace('_', '-')}") for name in ("role_id", "secret_id")}
-        asked.auth.approle.login(**half)
-        return asked
+        client = Vault(self._target).client(backups.server("vault") if backups else None)
+        app_role = {name: self._target.secret(f"chaos-{name.replace('_', '-')}") for name in ("role_id", "secret_id")}
+        client.auth.approle.login(**app_role)
+        return client
 
 
 class Sets(Marked):
@@ -124,16 +129,16 @@ class Sets(Marked):
 
     def write(self, marks: set[str]) -> None:
         masters = self._server.masters()
-        if incomplete := [number for number, found in masters.items() if len(found) != 1]:
+        if incomplete := [number for number, servers in masters.items() if len(servers) != 1]:
             raise PlatformError(f"Redis set {incomplete[0]} has no master: chaosblink status")
         for number, (master,) in masters.items():
-            with self._server.client(master) as asked:
-                asked.sadd(NAME, *(mark for mark in marks if int(mark, 16) % len(masters) == number - 1))
-                asked.expire(NAME, 3600)
+            with self._server.client(master) as client:
+                client.sadd(NAME, *(mark for mark in marks if int(mark, 16) % len(masters) == number - 1))
+                client.expire(NAME, 3600)
 
     def read(self, backups: Backups) -> set[str]:
-        found: set[str] = set()
+        marks: set[str] = set()
         for number in self._server.sets():
-            with self._server.client(backups.server(f"redis-{number}")) as asked:
-                found |= asked.smembers(NAME)
-        return found
+            with self._server.client(backups.server(f"redis-{number}")) as client:
+                marks |= client.smembers(NAME)
+        return marks

@@ -1,1 +1,1 @@
-"""BlinkChamber's chart: its values, what they need of a machine, and the programs that they name."""
+"""What both targets take from BlinkChamber's Helm chart: its values, names, secrets and programs, and its size."""

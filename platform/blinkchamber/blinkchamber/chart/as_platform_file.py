@@ -1,4 +1,7 @@
-"""Prints our own platform in the format that users write (`chaosblink describe`)."""
+"""Prints a running BlinkChamber as a platform file, for `chaosblink describe`.
+
+A platform file is the YAML in which users describe their own servers. It has one entry for each component.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ def printed(target: Target) -> str:
     head = f"# The platform {target.name}. A run without --platform reads this from the platform itself."
     described = [name for name in target.components() if name in components.describable()]
     entries = [
-        yaml.safe_dump({name: entry(target, name)}, sort_keys=False) + _remarks(target, name) for name in described
+        yaml.safe_dump({name: entry(target, name)}, sort_keys=False) + _comments(target, name) for name in described
     ]
     others = [f"# {name}: {_listed(target.instances(name))}" for name in target.components() if name not in described]
     return "\n".join([head, *entries, *others]).rstrip()
@@ -38,56 +41,58 @@ def entry(target: Target, component: str) -> Entry:
         leader = "redis@1" if component == "redis" else component
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
     keys = [*product.settings, *(("hand_over", *FACTS) if product.has_data else ())]
-    files = {name: Path(file) for name, file in service.files.items() if name in _account_of(component)}
-    where = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
+    files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
+    location = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
     if product.has_service and not in_cluster(target):
-        where["service"] = authority(service.address.partition(",")[0], service.port)
+        location["service"] = authority(service.address.partition(",")[0], service.port)
     if component == "postgresql" and "backup" in target.components():
-        where["unlisted"] = 1  # the backup server's standby is never promoted
-    return where | {key: settings[key] for key in keys if key in settings}
+        location["unlisted"] = 1  # the backup server's standby is never promoted
+    return location | {key: settings[key] for key in keys if key in settings}
 
 
 def _processes(target: Target, component: str, files: dict[str, Path]) -> Entry:
-    servers = {each.name: authority(each.address, each.port) for each in _one_set(target, component)}
+    """Return the keys of an entry that locate local servers, start and stop them, and name their account."""
+    servers = {each.name: authority(each.address, each.port) for each in _first_set(target, component)}
     commands = {
         verb: f"{shlex.join(['chaosblink', verb, '--name', target.name])} {{name}}" for verb in ("start", "stop")
     }
-    found = {"processes": servers, "pid_file": f"{target.state}/programs/{{name}}.pid", **commands}
-    return found | ({"account": {name: f"file:{file}" for name, file in files.items()}} if files else {})
+    location = {"processes": servers, "pid_file": f"{target.state}/programs/{{name}}.pid", **commands}
+    return location | ({"account": {name: f"file:{file}" for name, file in files.items()}} if files else {})
 
 
 def _pods(target: Target, component: str, files: dict[str, Path]) -> Entry:
+    """Return the keys of an entry that locate servers in a cluster, and name the Secret with their account."""
     assert in_cluster(target)
     member = target.member(target.instances(component)[0])
     labels = member.workload["spec"]["template"]["metadata"]["labels"]
-    chosen = {COMPONENT: component} if labels.get(COMPONENT) == component else labels
-    found: Entry = {"namespace": member.namespace, "selector": ",".join(map("=".join, chosen.items()))}
+    selector = {COMPONENT: component} if labels.get(COMPONENT) == component else labels
+    location: Entry = {"namespace": member.namespace, "selector": ",".join(map("=".join, selector.items()))}
     keys = {name: file.name for name, file in files.items() if name != CA}
-    return found | {"container": member.box} | ({"secret": chart_names.SECRETS, "keys": keys} if keys else {})
+    return location | {"container": member.box} | ({"secret": chart_names.SECRETS, "keys": keys} if keys else {})
 
 
-def _one_set(target: Target, component: str) -> list[Instance]:
+def _first_set(target: Target, component: str) -> list[Instance]:
     """Return a component's servers; of Redis the first set, because an entry is one leader with its followers."""
     return [each for each in target.instances(component) if component != "redis" or each.ordinal == 0]
 
 
-def _account_of(component: str) -> tuple[str, ...]:
+def _account_keys(component: str) -> tuple[str, ...]:
     product = components.entry_of(component)
     return (*product.account, *product.optional_account)
 
 
-def _remarks(target: Target, component: str) -> str:
-    return "".join(f"  # {line}\n" for line in _beyond_the_format(target, component))
+def _comments(target: Target, component: str) -> str:
+    return "".join(f"  # {line}\n" for line in _facts_without_key(target, component))
 
 
-def _beyond_the_format(target: Target, component: str) -> Iterator[str]:
-    """Yield what runs on the platform know, and an entry cannot say."""
+def _facts_without_key(target: Target, component: str) -> Iterator[str]:
+    """Yield the facts about a component for which an entry has no key."""
     service = target.services().get(component, Service())
     if in_cluster(target) and service.address:
         yield f"clients enter through the edge, at {authority(service.address, service.port)}"
-    if further := [each for each in target.instances(component) if each not in _one_set(target, component)]:
+    if further := [each for each in target.instances(component) if each not in _first_set(target, component)]:
         yield f"further sets: {_listed(further)}"
-    yield from (f"{name}: {file}" for name, file in service.files.items() if name not in _account_of(component))
+    yield from (f"{name}: {file}" for name, file in service.files.items() if name not in _account_keys(component))
     for promise in (each.on(target.kind) for each in target.promises() if each.component == component):
         if promise.checker in ("outage", "redundancy") and promise.bound:
             yield f"{promise.id}: {promise.bound / 1000:g}s"

@@ -1,4 +1,8 @@
-"""What this machine has, what a platform needs, and which optional parts fit."""
+"""Compares this machine's cores and memory with what a BlinkChamber needs, and chooses the optional parts that fit.
+
+`target` is `local` or `kind`. The core of the platform is always deployed; `PARTS` are optional. The argument `zitadel`
+says that the real ZITADEL runs in place of its lighter stand-in.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +65,7 @@ PROCESSES, PROCESSES_OF_CORE = 800, 400
 
 def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
     """Return what a platform with these optional parts needs."""
-    sizes = [CORE[target], *[ZITADEL] * zitadel, *(PARTS[part] for part in parts)]
+    sizes = [CORE[target], *([ZITADEL] if zitadel else []), *(PARTS[part] for part in parts)]
     return Size(*(round(sum(amounts), 2) for amounts in zip(*sizes, strict=True)))
 
 
@@ -84,20 +88,20 @@ def fitting(target: str, machine: Machine, zitadel: bool = False) -> dict[str, A
 
 
 def fitting_memory(target: str, machine: Machine) -> dict[str, Any]:
-    """Return the same for a platform without load, which only the memory limits."""
+    """Return the values of `fitting` for a platform without load, which only the memory limits."""
     return fitting(target, replace(machine, cores=math.inf))
 
 
 def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
-    """Return that a component is not deployed; if its part is switched off, with the cores on which it would fit."""
+    """Return a sentence on why a component is not deployed, with the cores that its part would need."""
     server, absent = values.get("servers", {}).get(component) or {}, f"{component} is not deployed"
     part = server.get("part", "")
     if server.get("onlyOn", target) != target:
         return f"{component} needs a local platform"
     if target not in CORE or part not in PARTS or values.get(part, {}).get("enabled", True):
         return absent
-    up_to_it = list(PARTS)[: list(PARTS).index(part) + 1]
-    return f"{absent} ({part} needs {_needed(target, runs_program(values), up_to_it).cores:g} cores)"
+    parts_so_far = list(PARTS)[: list(PARTS).index(part) + 1]
+    return f"{absent} ({part} needs {_needed(target, runs_program(values), parts_so_far).cores:g} cores)"
 
 
 def too_small(machine: Machine, values: dict[str, Any]) -> str:
@@ -118,18 +122,19 @@ def too_small(machine: Machine, values: dict[str, Any]) -> str:
 
 
 def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
-    """Return a line about the parts that do not fit the machine, except those that `values` enable anyway."""
-    chosen = fitting(target, machine, runs_program(values))
-    missing = [part for part in PARTS if not chosen[part]["enabled"] and not values[part]["enabled"]]
-    has = f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
-    has = f"a slow machine, worth {has}" if machine.is_slow else has
-    if not missing and not all(part["enabled"] for part in chosen.values()):
-        return f"{has}: too little to time failovers with every part"
-    if not missing:
-        return f"{has}: room for every part"
-    return (
-        f"{has}: without {', '.join(missing)}; --set {','.join(f'{part}.enabled=true' for part in missing)} adds them"
+    """Return one line for the user: the size of the machine, and which parts are left out because they do not fit."""
+    fitting_parts = fitting(target, machine, runs_program(values))
+    missing = [part for part in PARTS if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
+    resources = (
+        f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     )
+    resources = f"a slow machine, worth {resources}" if machine.is_slow else resources
+    if not missing and not all(part["enabled"] for part in fitting_parts.values()):
+        return f"{resources}: too little to time failovers with every part"
+    if not missing:
+        return f"{resources}: room for every part"
+    settings = ",".join(f"{part}.enabled=true" for part in missing)
+    return f"{resources}: without {', '.join(missing)}; --set {settings} adds them"
 
 
 def here(root: Path = Path("/")) -> Machine:
@@ -145,17 +150,17 @@ def here(root: Path = Path("/")) -> Machine:
             ("memory.max", "memory.current", "inactive_file"),
             ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
         ):
-            for most in numbers_in(group / limit_file):
+            for maximum in numbers_in(group / limit_file):
                 used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", cache)
-                total, free = min(total, most), min(free, most - used)
+                total, free = min(total, maximum), min(free, maximum - used)
     for group in control_groups("pids", root):
-        for most in numbers_in(group / "pids.max"):
-            processes = min(processes, most - sum(numbers_in(group / "pids.current")))
+        for maximum in numbers_in(group / "pids.max"):
+            processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
     return Machine(min(allowed_cores(root), real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
 
 
 def at_its_speed(machine: Machine) -> Machine:
-    """Return a slow machine with as many cores of the reference machine as its own are worth."""
+    """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
     from chaosblink.judgement.slowness import SLOW  # the checkers are slow to import
 
     factor = slowness()
@@ -167,15 +172,15 @@ def _engines_machine() -> Machine:
     for engine, fields in (("docker", "{{.NCPU}} {{.MemTotal}}"), ("podman", "{{.Host.CPUs}} {{.Host.MemTotal}}")):
         with suppress(OSError, ValueError, subprocess.SubprocessError):
             command = [engine, "info", "--format", fields]
-            said = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
-            threads, memory = map(int, said.split())
+            output = subprocess.check_output(command, env=for_tools(), stderr=subprocess.DEVNULL, timeout=30)
+            threads, memory = map(int, output.split())
             return Machine(min(threads, real_cores()), memory / GIB)
     return Machine(real_cores(), psutil.virtual_memory().total / GIB)
 
 
 def _statistic(file: Path, name: str) -> float:
     try:
-        found = dict(line.split() for line in file.read_text().splitlines())
+        statistics = dict(line.split() for line in file.read_text().splitlines())
     except OSError:
         return 0
-    return float(found.get(name, 0))
+    return float(statistics.get(name, 0))

@@ -1,4 +1,7 @@
-"""Names of the release's objects, and of kind clusters."""
+"""Names that the Helm chart gives to namespaces, Secrets, accounts and hosts, and the names of kind clusters.
+
+The Python code and the chart's templates must agree on them.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +24,11 @@ IDENTITY, INJECTOR = "zitadel", "vault-agent-injector"
 APP_ROLE = "app-role"
 """The Vault role of identity's service account."""
 CONFORMANCE_ACCOUNT = "chaosblink-conformance"
+"""The service account of a conformance run, which may run commands in pods."""
 STRANGER = "chaosblink-stranger"
 """A pod in namespace `identity` during conformance runs, to which no NetworkPolicy gives special access."""
 SECRETS, CA, VALUES = "blinkchamber-secrets", "blinkchamber-ca", "chaosblink-values"
+"""The Secret with a namespace's passwords, and the ConfigMaps with the CA and with the release's values."""
 VAULT_INIT = ("blinkchamber", "vault-init")
 """Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
 NODE_DRIVER_VARIABLE = "CHAOSBLINK_NODE_DRIVER"
@@ -33,6 +38,7 @@ WHOLE_NODE = "node-"
 FROM_HOST = (WHOLE_NODE, "upgrade")
 """Prefixes of the faults that a driver on a kind cluster's host injects."""
 KIND_PREFIX = "kind-"
+"""kind names the context of the cluster NAME `kind-NAME`."""
 
 IDENTITY_HOST = "identity.blinkchamber.test"
 VAULT_HOST = "vault.blinkchamber.test"

@@ -40,9 +40,9 @@ def of_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str,
         if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
         _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
-        found = _as_typed(helm_syntax.of_file(text), written, schema())
-        _check(found, f"{file}: ", partial=True)
-        chosen = laid_over(chosen, found)
+        of_file = _as_typed(helm_syntax.of_file(text), written, schema())
+        _check(of_file, f"{file}: ", partial=True)
+        chosen = laid_over(chosen, of_file)
     for expression in sets:
         chosen = _set(chosen, "--set", expression)
     for expression in texts:
@@ -50,19 +50,22 @@ def of_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str,
     return chosen
 
 
-def _refuse_empty_sections(written: Any, usual: Any, file: Path, before: str = "") -> None:
+def _refuse_empty_sections(written: Any, defaults_here: Any, file: Path, prefix: str = "") -> None:
     """Raise PlatformError for a section with only comments, which would remove all of the chart's values in it."""
-    for key, inner in written.items() if isinstance(written, dict) and isinstance(usual, dict) else ():
-        if isinstance(inner, scalars.Written) and not inner and isinstance(usual.get(key), dict):
+    for key, inner in written.items() if isinstance(written, dict) and isinstance(defaults_here, dict) else ():
+        if isinstance(inner, scalars.Written) and not inner and isinstance(defaults_here.get(key), dict):
             raise PlatformError(
-                f"{file}, line {inner.line}: {before}{key} has no values, so Helm would remove the chart's; "
+                f"{file}, line {inner.line}: {prefix}{key} has no values, so Helm would remove the chart's; "
                 f"delete the line, or write `{key}: {{}}`"
             )
-        _refuse_empty_sections(inner, usual.get(key), file, f"{before}{key}.")
+        _refuse_empty_sections(inner, defaults_here.get(key), file, f"{prefix}{key}.")
 
 
 def _as_typed(value: Any, written: Any, node: schemas.Schema, name: str = "") -> Any:
-    """Return Helm's values with what was written where the schema takes text (no, 1.10), and with 010 as ten."""
+    """Correct the types that Helm has given to values, by comparing them with the text that the user has `written`.
+
+    Where the schema `node` takes text, `no` and `1.10` stay text. Where it takes an integer, `010` is ten.
+    """
     if isinstance(value, dict):
         texts = written if isinstance(written, dict) else {}
         return {
@@ -71,17 +74,17 @@ def _as_typed(value: Any, written: Any, node: schemas.Schema, name: str = "") ->
         }
     if isinstance(value, list):
         items = written if isinstance(written, list) else []
-        inside = schemas.below(node, None, schema())
-        return [_as_typed(inner, item, inside) for inner, item in zip_longest(value, items[: len(value)])]
-    kinds, text = node.get("type", ()), str(written if isinstance(written, str) else value)
-    if "integer" in kinds and re.fullmatch("0[0-9]{1,18}", text):
+        item_schema = schemas.below(node, None, schema())
+        return [_as_typed(inner, item, item_schema) for inner, item in zip_longest(value, items[: len(value)])]
+    types, text = node.get("type", ()), str(written if isinstance(written, str) else value)
+    if "integer" in types and re.fullmatch("0[0-9]{1,18}", text):
         return int(text)  # YAML and a start script's arithmetic would both read it as octal
-    if value is None or not isinstance(written, str) or "string" not in kinds or "integer" in kinds:
+    if value is None or not isinstance(written, str) or "string" not in types or "integer" in types:
         return value
     if isinstance(value, int) and scalars.THOUSANDS.fullmatch(text):
         return value
     is_switch = isinstance(value, bool) and (text.lower() in ("true", "false") or name in SWITCHES)
-    return value if is_switch and "boolean" in kinds else text
+    return value if is_switch and "boolean" in types else text
 
 
 def overridden(chosen: Values, overrides: tuple[str, ...]) -> Values:
@@ -104,12 +107,15 @@ def complete(chosen: Values) -> Values:
 
 
 def cheap() -> Values:
-    """Return the values that local and kind platforms get in place of the chart's safe ones."""
+    """Return values-cheap.yaml: the lighter security settings that local and kind platforms get by default."""
     return dict(yaml_files.read_yaml(CHART / "values-cheap.yaml"))
 
 
 def security_of(deployed: Values, keys: Values | None = None) -> Values:
-    """Return what all values of a release say for the keys of `cheap`. Without a key, it behaves as the cheap value."""
+    """Return a release's values for the keys of values-cheap.yaml, which are its security settings.
+
+    A release that lacks one of these keys behaves as with the cheap value.
+    """
     return {
         key: security_of(deployed.get(key) or {}, inner) if isinstance(inner, dict) else deployed.get(key, inner)
         for key, inner in (cheap() if keys is None else keys).items()
@@ -121,15 +127,15 @@ def laid_over(below: Values, above: Values, by_element: bool = False) -> Values:
 
     `by_element`: gaps in a list above (`a[1]=x` leaves one at 0) are filled from the list below.
     """
-    whole = dict(below)
+    result = dict(below)
     for key, inner in above.items():
-        before = whole.get(key)
+        before = result.get(key)
         if isinstance(inner, dict) and isinstance(before, dict):
             inner = laid_over(before, inner, by_element)
         elif by_element and isinstance(inner, list) and isinstance(before, list):
             inner = [new if new is not None else old for old, new in zip_longest(before, inner)]
-        whole[key] = inner
-    return whole
+        result[key] = inner
+    return result
 
 
 def merged(below: Values, above: Values) -> Values:
@@ -151,10 +157,10 @@ def with_text_variables(values: Values) -> Values:
 
     Helm renders true as `true`, but a number from 1,000,000 on as `1e+06`.
     """
-    found = {key: with_text_variables(inner) if isinstance(inner, dict) else inner for key, inner in values.items()}
-    if isinstance(found.get("env"), dict):
-        found["env"] = {name: _text(setting) for name, setting in found["env"].items()}
-    return found
+    result = {key: with_text_variables(inner) if isinstance(inner, dict) else inner for key, inner in values.items()}
+    if isinstance(result.get("env"), dict):
+        result["env"] = {name: _text(setting) for name, setting in result["env"].items()}
+    return result
 
 
 def _text(setting: Any) -> Any:
@@ -169,23 +175,23 @@ def schema() -> schemas.Schema:
 
 def defaults() -> dict[str, str]:
     """Return the keys for `--set` with the chart's values; empty if there is no value or it is a list."""
-    values, found = complete({}), {}
+    values, by_key = complete({}), {}
     for key in schemas.keys(schema(), schema()):
-        place: Any = values
+        value: Any = values
         for name in key.split("."):
-            place = place.get(name) if isinstance(place, dict) else None
-        if not isinstance(place, dict):
-            found[key] = "" if place is None or isinstance(place, list) else str(_text(place))
-    return found
+            value = value.get(name) if isinstance(value, dict) else None
+        if not isinstance(value, dict):
+            by_key[key] = "" if value is None or isinstance(value, list) else str(_text(value))
+    return by_key
 
 
 def _set(chosen: Values, option: str, expression: str, as_text: bool = False) -> Values:
     hint = r"; write it as key=value, and \, for a comma in a value"
     try:
-        found = _as_typed(helm_syntax.of_set(expression, as_text), None, schema())
+        given = _as_typed(helm_syntax.of_set(expression, as_text), None, schema())
     except ValueError as error:
         raise PlatformError(f"{option} {expression}: {error}{hint}") from None
-    chosen = laid_over(chosen, found, by_element=bool(re.search(r"\[\d+\]", expression)))
+    chosen = laid_over(chosen, given, by_element=bool(re.search(r"\[\d+\]", expression)))
     _check(chosen, partial=True)
     return chosen
 
@@ -207,7 +213,7 @@ def webhook_host(values: Values) -> str:
 
 
 def means_itself(host: str) -> bool:
-    """Return whether a server with its own address would reach itself there, not a program of this machine."""
+    """Return whether a host name means the caller's own machine or namespace, as `localhost` does."""
     with suppress(ValueError):
         return ip_address(host).is_loopback or ip_address(host).is_unspecified
     return host in ("localhost", gethostname().lower()) or host.endswith(".localhost")

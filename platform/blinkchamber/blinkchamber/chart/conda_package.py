@@ -46,6 +46,8 @@ if __name__ == "__main__":
     try:
         unpack(input(), sys.argv[1], sys.argv[2], Path(sys.argv[3]))
     except Exception as error:  # rattler's errors have no common base
-        said = re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split()))
-        print(NO_CONNECTION if "error sending request" in said else said, flush=True)  # its threads may crash the exit
+        message = re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split()))
+        print(
+            NO_CONNECTION if "error sending request" in message else message, flush=True
+        )  # its threads may crash the exit
         sys.exit(1)

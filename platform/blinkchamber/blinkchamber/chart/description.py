@@ -1,4 +1,7 @@
-"""Describes our own platform, local or in a cluster, as a platform file describes any other."""
+"""Tells the engine's clients how to reach BlinkChamber's stores: address, account and settings of each.
+
+For other platforms a platform file provides this. All clients enter through the edge, which is HAProxy.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +21,17 @@ def services(target: Target) -> Services:
 
     ca = {"ca.crt": str(target.ca_file)}
     hand_over = {"hand_over": "SIGUSR1"}  # the start scripts trap it
-    account = {**Postgresql.settings, "tables": "chaos_"} | hand_over
-    account |= _stated("data_may_stay", "takes_prepared_statements")
-    cache = _stated("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
-    raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
-    raft |= _stated("data_may_stay", "may_overwrite")
-    raft |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
-    role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
+    postgresql = {**Postgresql.settings, "tables": "chaos_"} | hand_over
+    postgresql |= _true_facts("data_may_stay", "takes_prepared_statements")
+    redis = _true_facts("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
+    vault_settings = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
+    vault_settings |= _true_facts("data_may_stay", "may_overwrite")
+    vault_settings |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
+    app_role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
-        "postgresql": Service(*entrance(target, "postgresql"), account, files(**Postgresql.secrets)),
-        "vault": Service(*entrance(target, "vault"), raft, ca | role),
-        "redis": Service(*entrance(target, "redis-master"), cache | hand_over, files(password="redis-password")),
+        "postgresql": Service(*entrance(target, "postgresql"), postgresql, files(**Postgresql.secrets)),
+        "vault": Service(*entrance(target, "vault"), vault_settings, ca | app_role),
+        "redis": Service(*entrance(target, "redis-master"), redis | hand_over, files(password="redis-password")),
         "sentinel": Service(files=files(**Redis.secrets) if sentinels_have_password(target.settings) else {}),
         "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
     }
@@ -46,5 +49,6 @@ def entrance(target: Target, name: str) -> tuple[str, int]:
     return ",".join(edge.address for edge in target.instances("edge")), port
 
 
-def _stated(*facts: str) -> dict[str, str]:
+def _true_facts(*facts: str) -> dict[str, str]:
+    """Return settings that say yes to these keys of a platform file."""
     return dict.fromkeys(facts, "yes")

@@ -36,28 +36,28 @@ def of_set(expression: str, as_text: bool = False) -> Values:
             for index, name in re.findall(rf"(?s)({INDEX})|({NAME})", key[0])
         ]
         if value["items"] is None:
-            _with(values, steps, convert(value["single"]))
+            _set_at(values, steps, convert(value["single"]))
         else:
             items = re.findall(r"(?s)((?:\\.|[^\\,])*),", f"{value['items']},")
-            _with(values, steps, [convert(item) for item in items])
+            _set_at(values, steps, [convert(item) for item in items])
         position = value.end()
     return values
 
 
-def _with(node: Any, steps: list[int | str], value: Any) -> Any:
-    """Return a mapping or list that has the value at the end of these names and indexes."""
+def _set_at(node: Any, steps: list[int | str], value: Any) -> Any:
+    """Put a value at the end of a path of keys and indexes, and return `node`, which is created if it is None."""
     if not steps:
         return value
     step, *rest = steps
     if isinstance(step, str) and isinstance(node, dict | None):
         node = {} if node is None else node
-        node[step] = _with(node.get(step), rest, value)
+        node[step] = _set_at(node.get(step), rest, value)
     elif isinstance(step, int) and isinstance(node, list | None):
         if step > LAST_INDEX:
             raise ValueError(f"the index {step} is above {LAST_INDEX}")
         node = node or []
         node.extend([None] * (step + 1 - len(node)))
-        node[step] = _with(node[step], rest, value)
+        node[step] = _set_at(node[step], rest, value)
     else:
         raise ValueError(f"{step} is below a key that has another value already")
     return node
@@ -68,7 +68,7 @@ def _unescaped(text: str) -> str:
 
 
 def _typed(escaped: str) -> Any:
-    """Return a switch, None, a whole number of 64 bits without a leading zero, or else the text."""
+    """Return a boolean, None, a whole number of 64 bits without a leading zero, or else the text."""
     text = _unescaped(escaped)
     if re.fullmatch("0|(?!0)[-+]?[0-9]{1,30}", text) and -(2**63) <= int(text) < 2**63:
         return int(text)
@@ -77,10 +77,10 @@ def _typed(escaped: str) -> Any:
 
 def of_file(text: str) -> Values:
     """Return the values of a file's text, which must be valid YAML."""
-    return yaml.load(text, Loader=_AsInGo) or {}
+    return yaml.load(text, Loader=_HelmLoader) or {}
 
 
-class _AsInGo(yaml_files.LOADER):
+class _HelmLoader(yaml_files.LOADER):
     """Reads YAML 1.1 as Helm's library does, which keeps only what JSON can hold."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> Values:
@@ -89,25 +89,26 @@ class _AsInGo(yaml_files.LOADER):
         return {str(key.value): self.construct_object(inner, deep) for key, inner in node.value}
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
-        """Return dates and 12:30 as text, y and n as switches, and 3.0 as a whole number."""
+        """Return dates and 12:30 as text, y and n as booleans, and 3.0 as a whole number."""
         if not isinstance(node, yaml.ScalarNode):
             return super().construct_object(node, deep)
-        kind = node.tag.rpartition(":")[2]
-        if kind == "bool":
+        tag = node.tag.rpartition(":")[2]
+        if tag == "bool":
             return node.value.lower() in ("y", "yes", "true", "on")
-        if kind == "timestamp" or (kind in ("int", "float") and ":" in node.value):
+        if tag == "timestamp" or (tag in ("int", "float") and ":" in node.value):
             return node.value
-        if kind == "int" and "o" in node.value:
+        if tag == "int" and "o" in node.value:
             return int(node.value.replace("_", ""), 8)
-        found = super().construct_object(node, deep)
-        if isinstance(found, float) and not math.isfinite(found):
+        value = super().construct_object(node, deep)
+        if isinstance(value, float) and not math.isfinite(value):
             return node.value
-        return int(found) if isinstance(found, float) and found.is_integer() else found
+        return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
-for _kind, _pattern, _first in (
+# Go's YAML library also reads these forms, which PyYAML takes for text.
+for _tag, _pattern, _first in (
     ("bool", "[yYnN]", "yYnN"),
     ("int", "[-+]?0o[0-7]+", "-+0"),
     ("float", r"[-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?", "-+.0123456789"),
 ):
-    _AsInGo.add_implicit_resolver(f"tag:yaml.org,2002:{_kind}", re.compile(f"(?:{_pattern})$"), list(_first))
+    _HelmLoader.add_implicit_resolver(f"tag:yaml.org,2002:{_tag}", re.compile(f"(?:{_pattern})$"), list(_first))

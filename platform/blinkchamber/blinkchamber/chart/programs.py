@@ -29,26 +29,26 @@ class Program(NamedTuple):
 
     def locate(self, path: str = "") -> Path:
         """Return the program at `path` or on the PATH, without running it; PlatformError if there is none."""
-        found = shutil.which(os.path.expanduser(path) or self.name, path=for_tools()["PATH"])  # noqa: PTH111 - never raises
-        if not found:
-            place = f"at {path!r}" if path else "on the PATH"
-            raise PlatformError(f"{self.product}'s program is not {place}: {self.how_to_get}")
-        return Path(found).absolute()
+        program = shutil.which(os.path.expanduser(path) or self.name, path=for_tools()["PATH"])  # noqa: PTH111 - never raises
+        if not program:
+            where = f"at {path!r}" if path else "on the PATH"
+            raise PlatformError(f"{self.product}'s program is not {where}: {self.how_to_get}")
+        return Path(program).absolute()
 
     def find(self, path: str = "") -> tuple[Path, str]:
         """Return the program at `path` or on the PATH, and its version; PlatformError unless it is this product."""
-        found, said = self.locate(path), b""
+        program, output = self.locate(path), b""
         with suppress(OSError, subprocess.SubprocessError):
-            said = subprocess.check_output(
-                [found, self.argument],
+            output = subprocess.check_output(
+                [program, self.argument],
                 env=minimal(HOME="/"),
                 stdin=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 timeout=ANSWERS_WITHIN_S,
             )
-        if not (version := re.match(self.pattern, said)):
-            raise PlatformError(f"`{found} {self.argument}` does not name {self.product}: {self.how_to_get}")
-        return found.resolve(), version[1].decode(errors="replace")
+        if not (version := re.match(self.pattern, output)):
+            raise PlatformError(f"`{program} {self.argument}` does not name {self.product}: {self.how_to_get}")
+        return program.resolve(), version[1].decode(errors="replace")
 
 
 def _cached(folder: str, name: str) -> Path:

@@ -1,4 +1,7 @@
-"""The platform's own secrets: one file each, mode 0600, and a copy for each instance that needs it."""
+"""Generates the passwords and keys of a new platform.
+
+A local platform keeps one file for each, with mode 0600, and a copy for each instance that needs it.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ FOR_IDENTITY = ("login-client-token", "user-password", "api-secret")
 
 
 def create(directory: Path, names: Iterable[str], generated_ids: bool = True) -> None:
-    """Write the files of `fresh`."""
+    """Generate the secrets of `fresh`, and write each to a file of its name."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for name, content in fresh(names, generated_ids).items():
         write_private(directory / name, content)

@@ -1,4 +1,7 @@
-"""Names the stand-ins of our own platform, for its reports."""
+"""Lists the stand-ins of a BlinkChamber, so that its reports can name them.
+
+A stand-in is a program that runs in place of a product of the real platform, such as OpenBao for Vault.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +31,13 @@ WORDS = {
 
 def of(target: Target) -> dict[str, str]:
     """Return each stand-in of a platform by the product that it stands for."""
-    found = STAND_INS | (LOCAL_STAND_INS if target.kind == "local" else {})
+    stand_ins = STAND_INS | (LOCAL_STAND_INS if target.kind == "local" else {})
     for component, stand_in in OPTIONAL_STAND_INS.items():
         if target.instances(component):
-            found |= stand_in
+            stand_ins |= stand_in
     if not is_stand_in(target.settings):
-        del found["ZITADEL"]
+        del stand_ins["ZITADEL"]
     if is_hashicorp(target.settings):
-        del found["Vault"]
-        found["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"
-    return found
+        del stand_ins["Vault"]
+        stand_ins["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"
+    return stand_ins

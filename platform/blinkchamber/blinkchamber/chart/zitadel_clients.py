@@ -1,4 +1,8 @@
-"""What an installer tells the set-up of ZITADEL's clients, and which secret files it makes of the answer."""
+"""The installers' side of ZITADEL's set-up, which creates the suite's applications and test users.
+
+The set-up is a program of its own (`MODULE`). The local and the cluster installer send it the same request, and turn
+its answer into the same secret files.
+"""
 
 from __future__ import annotations
 

@@ -40,8 +40,12 @@ def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _
     if (named := values["zitadel"]["program"]) == _RELEASE:
         return _fetched(progress)
     program = PROGRAM.locate(named)
-    with suppress(OSError, ValueError), program.open("rb") as file, mmap(file.fileno(), 0, access=ACCESS_READ) as held:
-        if held[:4].startswith((b"\x7fELF", b"#!")) and held.find(b"zitadel") >= 0:
+    with (
+        suppress(OSError, ValueError),
+        program.open("rb") as file,
+        mmap(file.fileno(), 0, access=ACCESS_READ) as content,
+    ):
+        if content[:4].startswith((b"\x7fELF", b"#!")) and content.find(b"zitadel") >= 0:
             return program.resolve()
     raise PlatformError(f"{program} is not ZITADEL's program for Linux: {HOW_TO_GET}")
 

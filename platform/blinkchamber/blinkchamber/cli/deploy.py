@@ -1,4 +1,4 @@
-"""The command line behind scripts/deploy-umbrella.sh."""
+"""The command line behind scripts/deploy-umbrella.sh, which manages BlinkChamber's Helm release on a cluster."""
 
 from __future__ import annotations
 
@@ -168,16 +168,16 @@ def status(context: str) -> None:
     from blinkchamber.cluster.release import RELEASE, Release
 
     release = Release(context, progress())
-    said = release.helm_status()
-    if not said:
+    state = release.helm_status()
+    if not state:
         raise PlatformError(f"{RELEASE} is not installed on {context}: {SCRIPTS}/deploy-umbrella.sh install")
-    click.echo(f"{RELEASE}, revision {release.revision()}: {said}")
-    found = release.workloads()
-    for workload in found:
+    click.echo(f"{RELEASE}, revision {release.revision()}: {state}")
+    workloads = release.workloads()
+    for workload in workloads:
         click.echo(f"  {workload.namespace:12} {workload.name:26} {workload.ready}/{workload.wanted}")
     for line in release.unready():
         click.echo(f"  {line}")
-    sys.exit(0 if found and all(workload.whole for workload in found) else 1)
+    sys.exit(0 if workloads and all(workload.whole for workload in workloads) else 1)
 
 
 @main.command()

@@ -1,4 +1,8 @@
-"""`chaosblink doctor`: checks what this machine can run, and shows what is missing for the rest."""
+"""`chaosblink doctor`: checks what this machine can run, and shows what is missing for the rest.
+
+There are three purposes: a local platform, network partitions in it, and a kind cluster. Each `Check` names the
+purposes that need it; one that names none is only a note.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,6 @@ import resource
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -57,9 +60,15 @@ def examine() -> list[Check]:
     try:
         preflight.check_system()
     except PlatformError as error:
-        return [Check("Linux", False, str(error), (LOCAL, PARTITIONS)), _engine()]
-    groups: tuple[Callable[[], list[Check]], ...] = (_machine, _user, _programs, _vault, _platforms, _kind)
-    return [check for group in groups for check in group()]
+        return [Check("Linux", False, str(error), (LOCAL, PARTITIONS)), _engine_check()]
+    return [
+        *_machine_checks(),
+        *_privilege_checks(),
+        *_program_checks(),
+        *_vault_checks(),
+        *_platform_checks(),
+        *_kind_checks(),
+    ]
 
 
 def possible(checks: list[Check]) -> dict[str, list[str]]:
@@ -98,7 +107,7 @@ def render(checks: list[Check]) -> str:
     return capture.get()
 
 
-def _machine() -> list[Check]:
+def _machine_checks() -> list[Check]:
     machine, load, python = capacity.here(), os.getloadavg()[0], sys.version_info
     cores, free = allowed_cores(), machine.free_gib
     counted = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
@@ -116,7 +125,7 @@ def _machine() -> list[Check]:
             Check(f"{need:g} GiB of disk for a {purpose}", disk >= need, f"{disk:.0f} GiB free at {root}", (purpose,))
             for purpose, need in DISK_GIB.items()
         ],
-        *[_room(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
+        *[_parts_check(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
         Check(
             f"{capacity.PROCESSES} processes",
             machine.processes >= capacity.PROCESSES,
@@ -129,7 +138,7 @@ def _machine() -> list[Check]:
     ]
 
 
-def _room(purpose: str, target: str, machine: capacity.Machine) -> Check:
+def _parts_check(purpose: str, target: str, machine: capacity.Machine) -> Check:
     """Say which parts of a platform are left out here by default."""
     chosen = capacity.fitting(target, machine)
     size, found = capacity.whole(target), capacity.said(target, machine, chosen)
@@ -137,14 +146,14 @@ def _room(purpose: str, target: str, machine: capacity.Machine) -> Check:
     return Check(name, all(part["enabled"] for part in chosen.values()), found)
 
 
-def _user() -> list[Check]:
+def _privilege_checks() -> list[Check]:
     root, possible = os.geteuid() == 0, network.namespaces_possible()
     refusal = network.refusal() if root else "only root can make one"
     namespaces = "made one" if possible else "unshare --net was refused"
     bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
     remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
     hint = "a container needs CAP_SYS_ADMIN for them"
-    needs_namespaces = (PARTITIONS,) if _engine().ok else (PARTITIONS, KIND)
+    needs_namespaces = (PARTITIONS,) if _engine_check().ok else (PARTITIONS, KIND)
     return [
         Check("root", root, f"uid {os.geteuid()}", (PARTITIONS,), "run as root; without it a platform uses loopback"),
         Check("network namespaces", possible, namespaces, needs_namespaces, hint),
@@ -160,7 +169,7 @@ FLAGS = {"haproxy": "-v", "ip": "-V"}
 """Options that print a program's version, if not `--version`."""
 
 
-def _programs() -> list[Check]:
+def _program_checks() -> list[Check]:
     checks = []
     for name, package in preflight.PACKAGES.items():
         place = _which(name)
@@ -181,7 +190,7 @@ def _programs() -> list[Check]:
         return [*checks, Check("OpenBao", False, str(error), (LOCAL,))]
 
 
-def _vault() -> list[Check]:
+def _vault_checks() -> list[Check]:
     name = "HashiCorp Vault"
     if not os.path.lexists(cached := vault_download.place()):
         return [Check(name, False, "not downloaded yet; a new platform fetches it, unless it runs OpenBao")]
@@ -192,7 +201,7 @@ def _vault() -> list[Check]:
     return [Check(name, True, f"{version} at {program}")]
 
 
-def _platforms() -> list[Check]:
+def _platform_checks() -> list[Check]:
     found = [
         f"{layout.name} ({phase}) with {'HashiCorp Vault' if is_hashicorp(layout.values) else 'OpenBao'}"
         for layout, phase in map(read_record, standing())
@@ -201,39 +210,48 @@ def _platforms() -> list[Check]:
     return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", (), busy)]
 
 
-def _engine() -> Check:
+def _engine_check() -> Check:
     """Look for an engine that runs kind from pulled images. Root's Podman on Debian serves the cluster without them."""
     builds_its_own = os.geteuid() == 0 and shutil.which("apt-get")
     for name in ("docker",) if builds_its_own else ("docker", "podman"):
-        if _said(name, "info") is not None:
+        if _output(name, "info") is not None:
             return Check("container engine", True, f"{name} answers", (KIND,))
     remedy = "install and start Docker or Podman; Docker also needs this user in the group docker"
     return Check("container engine", False, "none answers", (KIND,), remedy)
 
 
-def _kind() -> list[Check]:
-    pulling = _engine()
-    docker, root = pulling.ok, os.geteuid() == 0
-    packages = (PLATFORM / "kind" / "packages.txt").read_text().splitlines() if not docker else []
-    named = [name for line in packages for name in line.partition("#")[0].split()]
-    missing = " ".join(name for name in named if _said("dpkg-query", "-W", name) is None)
-    go = re.search(r"go(\d+)\.(\d+)", _version(_which("go"), "version"))
-    new_enough = go is not None and (int(go[1]), int(go[2])) >= (1, 24)
-    go_found = go[0] if go else "not needed" if docker else "not installed"
+def _kind_checks() -> list[Check]:
+    """Check for a working container engine, or else for all that building kind's nodes with Podman needs."""
+    engine = _engine_check()
+    has_engine, is_root = engine.ok, os.geteuid() == 0
     podman = _version(_which("podman"), "--version")
-    engine = pulling.found if docker else f"podman: {podman or 'not installed'}"
-    without = "packages for a cluster without an image registry"
-    lacking = f"missing: {missing}" if missing else "not needed" if docker else "all installed"
+    engine_found = engine.found if has_engine else f"podman: {podman or 'not installed'}"
     cgroups = "v2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "v1"
     writable = os.access("/sys/fs/cgroup", os.W_OK)
-    access = "managed by Docker" if docker else "writable" if writable else "not writable"
+    access = "managed by Docker" if has_engine else "writable" if writable else "not writable"
     return [
-        Check("container engine", docker or bool(podman), engine, (KIND,), pulling.remedy),
-        Check(without, not missing, lacking, (KIND,), f"as root: apt-get install {missing}"),
-        Check("Go 1.24 or later", docker or new_enough, go_found, (KIND,), "or Docker, which needs no Go"),
-        Check("cgroups", docker or writable, f"{cgroups}, {access}", (KIND,), "run as root"),
-        Check("root, or a Docker daemon that answers", docker or root, f"uid {os.geteuid()}", (KIND,)),
+        Check("container engine", has_engine or bool(podman), engine_found, (KIND,), engine.remedy),
+        _kind_packages_check(has_engine),
+        _go_check(has_engine),
+        Check("cgroups", has_engine or writable, f"{cgroups}, {access}", (KIND,), "run as root"),
+        Check("root, or a Docker daemon that answers", has_engine or is_root, f"uid {os.geteuid()}", (KIND,)),
     ]
+
+
+def _kind_packages_check(has_engine: bool) -> Check:
+    lines = [] if has_engine else (PLATFORM / "kind" / "packages.txt").read_text().splitlines()
+    packages = [name for line in lines for name in line.partition("#")[0].split()]
+    missing = " ".join(name for name in packages if _output("dpkg-query", "-W", name) is None)
+    found = f"missing: {missing}" if missing else "not needed" if has_engine else "all installed"
+    name = "packages for a cluster without an image registry"
+    return Check(name, not missing, found, (KIND,), f"as root: apt-get install {missing}")
+
+
+def _go_check(has_engine: bool) -> Check:
+    version = re.search(r"go(\d+)\.(\d+)", _version(_which("go"), "version"))
+    new_enough = version is not None and (int(version[1]), int(version[2])) >= (1, 24)
+    found = version[0] if version else "not needed" if has_engine else "not installed"
+    return Check("Go 1.24 or later", has_engine or new_enough, found, (KIND,), "or Docker, which needs no Go")
 
 
 def _which(program: str) -> str:
@@ -242,10 +260,10 @@ def _which(program: str) -> str:
 
 def _version(*command: str) -> str:
     """Return the first line of a program's version text; empty if it does not run."""
-    return next((line.strip()[:80] for line in (_said(*command) or "").splitlines() if line.strip()), "")
+    return next((line.strip()[:80] for line in (_output(*command) or "").splitlines() if line.strip()), "")
 
 
-def _said(*command: str) -> str | None:
+def _output(*command: str) -> str | None:
     """Return what a program printed; None when it does not run or fails."""
     try:
         done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, check=False, timeout=10)

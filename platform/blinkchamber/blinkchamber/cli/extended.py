@@ -1,4 +1,8 @@
-"""The engine's commands with what BlinkChamber adds: without --platform, they act on BlinkChamber."""
+"""Replaces some of the engine's commands with versions that also know BlinkChamber.
+
+Each one keeps the options and the help of the engine's command, and adds its own. With --platform, which names a file
+that describes other servers, it hands over to the engine. Without, it acts on BlinkChamber.
+"""
 
 from __future__ import annotations
 
@@ -48,12 +52,13 @@ def _extends(
     return extended
 
 
-def _engine(command: click.Command, **options: Any) -> None:
+def _invoke_engine(command: click.Command, **options: Any) -> None:
     """Leave the work to the engine's command."""
     click.get_current_context().invoke(command, **options)
 
 
-def _place() -> str:
+def _target() -> str:
+    """Return the value of --target, which the option has put into the environment."""
     return os.environ.get(TARGET, "local")
 
 
@@ -88,10 +93,10 @@ def run(
     """
     if choices["file"] and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
-    if choices["file"] or _place() not in PLACES:
+    if choices["file"] or _target() not in PLACES:
         if conformance or include:
             raise PlatformError("--conformance and --include add BlinkChamber's suites: leave them out")
-        _engine(run_commands.run, **choices)
+        _invoke_engine(run_commands.run, **choices)
         return
     if choices["listing"]:
         click.echo(run_commands.installed_table())
@@ -100,7 +105,7 @@ def run(
     from blinkchamber.runs.run import run as run_chaos
 
     options, earlier = run_commands.read_choices(choices)
-    if (options.variables or options.var_files) and _place() != "local":
+    if (options.variables or options.var_files) and _target() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
     say = progress()
     suites = after_faults.step(choices["name"], options, conformance, say)
@@ -119,15 +124,15 @@ def watch(seconds: float | None, **choices: Any) -> None:
     elif seconds and choices["words"]:
         raise PlatformError("your command is never ended: leave out --seconds")
     else:
-        _engine(watch_command.watch, **choices)
+        _invoke_engine(watch_command.watch, **choices)
 
 
 @_extends(run_commands.rollback)
 @name_option
 def rollback(name: str, file: Path | None) -> None:
-    if not file and _place() in PLACES:
+    if not file and _target() in PLACES:
         or_in_cluster(name, "rollback")
-    _engine(run_commands.rollback, name=name, file=file)
+    _invoke_engine(run_commands.rollback, name=name, file=file)
 
 
 @_extends(run_commands.report)
@@ -138,7 +143,7 @@ def report(run: Path, **options: Any) -> None:
     if (run / load_page.KNEE_FILE).exists():
         click.echo(load_page.render(run_commands.folder_for_report(run)))
     else:
-        _engine(run_commands.report, run=run, **options)
+        _invoke_engine(run_commands.report, run=run, **options)
 
 
 @_extends(cluster_commands.describe)
@@ -147,10 +152,10 @@ def report(run: Path, **options: Any) -> None:
 def describe(name: str, own: bool, **options: Any) -> None:
     from blinkchamber.chart import as_platform_file
 
-    if own or (_place() == "local" and not any(options.values()) and name in standing()):
+    if own or (_target() == "local" and not any(options.values()) and name in standing()):
         click.echo(as_platform_file.printed(open_target(name)))
     else:
-        _engine(cluster_commands.describe, name=name, **options)
+        _invoke_engine(cluster_commands.describe, name=name, **options)
 
 
 @_extends(conformance_command.conformance, *suite_commands.conformance.params)
@@ -159,34 +164,34 @@ def _both_conformances(
     platforms: tuple[Path, ...],
     addresses: tuple[str, ...],
     output: Path | None,
-    **of_suites: Any,
+    **suite_options: Any,
 ) -> None:
     """Without --platform, --from, --chart or --manifests, it runs BlinkChamber's suites, which also write: quorum,
     roles, policies, separation, TLS, secrets, live bounds. They use the running BlinkChamber, or start one and remove
     it afterwards.
     """
-    own = {each.name for each in suite_commands.conformance.params}
-    of_chart = {key: of_suites.pop(key) for key in [*of_suites] if key not in own}
-    if reads_files := any(of_chart.values()):
-        of_chart |= {key: of_suites.pop(key) for key in ("files", "sets", "texts")}
-    if reads_files and any(of_suites.values()):
+    suite_names = {each.name for each in suite_commands.conformance.params}
+    chart_options = {key: suite_options.pop(key) for key in [*suite_options] if key not in suite_names}
+    if reads_files := any(chart_options.values()):
+        chart_options |= {key: suite_options.pop(key) for key in ("files", "sets", "texts")}
+    if reads_files and any(suite_options.values()):
         raise PlatformError("--chart and --manifests run no suites: leave out the options for those")
-    if (platforms or addresses) and any(of_suites.values()):
+    if (platforms or addresses) and any(suite_options.values()):
         option = "--platform" if platforms else "--from"
         raise PlatformError(f"{option} runs no suites: it takes only --context, --output, --strict and --verbose")
     if platforms or addresses or reads_files:
         chosen = {"platforms": platforms, "addresses": addresses, "output": output}
-        _engine(conformance_command.conformance, name=name, **chosen, **of_chart)
+        _invoke_engine(conformance_command.conformance, name=name, **chosen, **chart_options)
     elif output:
         raise PlatformError("--output needs --platform, --from, --chart or --manifests")
     else:
-        click.get_current_context().invoke(suite_commands.conformance, name=name, **of_suites)
+        click.get_current_context().invoke(suite_commands.conformance, name=name, **suite_options)
 
 
 @_extends(cluster_commands.check)
 @name_option
 def check(**options: Any) -> None:
-    _engine(cluster_commands.check, **options)
+    _invoke_engine(cluster_commands.check, **options)
 
 
 @_extends(cluster_commands.allow)
@@ -200,7 +205,7 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
     if options["file"] and nightly:
         raise PlatformError("--platform needs --image with the suite's image, and has no --nightly")
     if options["file"]:
-        _engine(cluster_commands.allow, name=name, image=image, **options)
+        _invoke_engine(cluster_commands.allow, name=name, image=image, **options)
         return
     if options["pull_secret"] or options["also"]:
         raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
@@ -235,7 +240,7 @@ def fetch(name: str, image: str) -> None:
 
     with suppress(PlatformError):  # without a release, the engine takes the agents' image
         image = image or values.suite_image(values.read_deployed(connect(name)))
-    _engine(cluster_commands.fetch, name=name, image=image)
+    _invoke_engine(cluster_commands.fetch, name=name, image=image)
 
 
 COMMANDS = (run, watch, rollback, report, describe, _both_conformances, check, allow, disallow, fetch)

@@ -46,8 +46,8 @@ def values_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(command)
     def wrapped(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], **others: Any) -> Any:
-        alone = others.get("network") != "loopback"
-        overrides = _overrides(files, sets, texts, alone) if files or sets or texts else ()
+        own_network = others.get("network") != "loopback"
+        overrides = _overrides(files, sets, texts, own_network) if files or sets or texts else ()
         return command(overrides=overrides, **others)
 
     return _values_option(_set_option(_set_string_option(wrapped)))
@@ -83,7 +83,10 @@ _set_string_option = click.option(
 def _overrides(
     files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], own_network: bool
 ) -> tuple[str, ...]:
-    """Check the values and return them as one override; `own_network`: a local platform may have one."""
+    """Check the values and return them as one override.
+
+    `own_network` is false if a local platform must run on loopback addresses.
+    """
     from blinkchamber.chart import chart_values
     from blinkchamber.local import network
     from blinkchamber.local.layout import load_values

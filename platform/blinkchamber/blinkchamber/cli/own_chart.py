@@ -1,4 +1,4 @@
-"""The options of `chaosblink run --chart`."""
+"""Adds the options of `chaosblink run --chart`, which installs and tests a user's own Helm chart (own_chart/)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options for the user's own chart. With --chart, the decorated command is not called."""
 
     @functools.wraps(command)
-    def either(**choices: Any) -> Any:
+    def with_or_without_chart(**choices: Any) -> Any:
         given = {name: choices.pop(name) for name in (flag[2:].replace("-", "_") for flag in FLAGS)}
         if given["chart"] is not None:
             sys.exit(_run(given, choices))
@@ -53,11 +53,12 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
         return command(**choices)
 
     for flag, settings in reversed(_OPTIONS.items()):
-        click.option(flag, **settings)(either)
-    return either
+        click.option(flag, **settings)(with_or_without_chart)
+    return with_or_without_chart
 
 
 def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
+    """Test the chart and return the exit code. `given` has the values of `FLAGS`, and `choices` all others."""
     from blinkchamber.own_chart.planning import Request
     from blinkchamber.own_chart.run import run
     from chaosblink.conformance.charts.renderer import Chart

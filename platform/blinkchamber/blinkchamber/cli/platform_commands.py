@@ -142,7 +142,7 @@ class Wrapper(click.Command):
     def parse_args(self, context: click.Context, words: list[str]) -> list[str]:
         """Let click parse only the options before that name; as with kubectl, `--` may precede it."""
         rest = list(words)
-        own: list[str] = []
+        own_options: list[str] = []
         instance: list[str] = []
         while rest and not (instance and not rest[0].startswith("-")):
             word = rest.pop(0)
@@ -151,10 +151,10 @@ class Wrapper(click.Command):
             if not word.startswith("-"):
                 instance = [word]
             elif word != "--":
-                own.append(word)
+                own_options.append(word)
                 if rest and "=" not in word and word not in context.help_option_names:
-                    own.append(rest.pop(0))
-        return super().parse_args(context, [*own, "--", *instance, *rest] if instance else own)
+                    own_options.append(rest.pop(0))
+        return super().parse_args(context, [*own_options, "--", *instance, *rest] if instance else own_options)
 
 
 @click.command(name="exec", cls=Wrapper)
@@ -167,21 +167,21 @@ def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
     `vault`, `psql` and `redis-cli` connect to the instance's own server and log in.
     """
     target = _local(name, f"in a cluster, use kubectl: kubectl exec -n NAMESPACE {instance} -- {shlex.join(command)}")
-    beside = _instance(target, instance)
-    line, variables = target.inside(beside, list(command))
-    tells_what_is_missing = ["sh", "-c", 'exec "$@"', "sh"]
-    sys.exit(exit_code_of([*tells_what_is_missing, *line], variables | _clients(beside, variables)))
+    server = _instance(target, instance)
+    command_line, variables = target.inside(server, list(command))
+    shell = ["sh", "-c", 'exec "$@"', "sh"]  # it reports a missing program
+    sys.exit(exit_code_of([*shell, *command_line], variables | _client_variables(server, variables)))
 
 
 SQL_USERS = {"postgresql": "postgres", "pgpool": "pgpool"}
 """Users whose passwords a server keeps in a file of its own."""
 
 
-def _clients(instance: Instance, variables: dict[str, str]) -> dict[str, str]:
+def _client_variables(instance: Instance, variables: dict[str, str]) -> dict[str, str]:
     """Return the variables that lead `psql` and `redis-cli` to the instance; none is a secret."""
     if user := SQL_USERS.get(instance.component):
-        found = {"PGHOST": instance.address, "PGPORT": str(instance.port), "PGUSER": user, "PGDATABASE": "postgres"}
-        return {**found, "PGPASSFILE": f"{variables['DATA']}/pgpass"}
+        libpq = {"PGHOST": instance.address, "PGPORT": str(instance.port), "PGUSER": user, "PGDATABASE": "postgres"}
+        return {**libpq, "PGPASSFILE": f"{variables['DATA']}/pgpass"}
     if instance.component in ("redis", "sentinel"):
         program = shutil.which("redis-cli", path=variables["PATH"]) or "redis-cli"
         return {"REDIS_CLI": program, "PATH": f"{PLATFORM}/local/clients{os.pathsep}{variables['PATH']}"}
@@ -197,10 +197,10 @@ def _local(name: str, elsewhere: str) -> LocalTarget:
 
 
 def _instance(target: Target, name: str) -> Instance:
-    found = {each.name: each for each in target.instances()}
-    if name not in found:
-        raise PlatformError(f"no instance {name!r}; there are {', '.join(found)}")
-    return found[name]
+    by_name = {each.name: each for each in target.instances()}
+    if name not in by_name:
+        raise PlatformError(f"no instance {name!r}; there are {', '.join(by_name)}")
+    return by_name[name]
 
 
 @click.command(name="restore-drill")
@@ -212,15 +212,16 @@ def restore_drill(name: str) -> None:
     """
     from blinkchamber.backups.restore_drill import restore_drill as drill
 
-    right, target = True, open_target(name)
+    all_right, target = True, open_target(name)
     with holding(target):
-        for found in drill(target):
-            right &= found.right
+        for result in drill(target):
+            all_right &= result.right
+            written = result.back + result.missing
             click.echo(
-                f"{found.store} restored in {found.restored_s:.1f} s: {found.back} of {found.back + found.missing} "
-                f"writes from before the backup, {found.later} from after it"
+                f"{result.store} restored in {result.restored_s:.1f} s: {result.back} of {written} "
+                f"writes from before the backup, {result.later} from after it"
             )
-    sys.exit(0 if right else 1)
+    sys.exit(0 if all_right else 1)
 
 
 @click.command()

@@ -129,9 +129,9 @@ def load(
     if find_knee:
         _find_knee(target, step_s or 12.0, mix)
         return
-    here = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
-    measure.check_ports([*here, *chosen])
-    command = measure.command(target, *here, *chosen)
+    web_options = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
+    measure.check_ports([*web_options, *chosen])
+    command = measure.command(target, *web_options, *chosen)
     sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))
 
 

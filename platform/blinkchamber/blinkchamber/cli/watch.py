@@ -29,11 +29,13 @@ from chaosblink.report.terminal import is_live
 from chaosblink.runs import specs
 
 ROLES_HZ = 2.0
+"""How often per second each server is asked for its role."""
 PATIENCE_S = 1.0
+"""Seconds to wait for a server to tell its role."""
 LOGIN_EVERY_S = 1.0
 LOGIN_DEADLINE_S = 5.0
-KEPT = 60
-"""The last minute of logins."""
+LOGINS_KEPT = 60
+"""The number of logins on the board, which is one minute of them."""
 SAY_EVERY_S = 10.0
 """Seconds between summaries of the logins, if the output is a pipe."""
 
@@ -45,8 +47,11 @@ class Board:
     say: Callable[[str], None]
     roles: dict[str, str] = field(default_factory=dict)
     since: dict[str, float] = field(default_factory=dict)
+    """When each instance has taken its role, by the monotonic clock."""
     views: dict[str, dict[str, str]] = field(default_factory=dict)
-    logins: deque[tuple[bool, float, str]] = field(default_factory=lambda: deque(maxlen=KEPT))
+    """For each instance, such as a proxy or a Sentinel, the leader that it sees of each group of servers."""
+    logins: deque[tuple[bool, float, str]] = field(default_factory=lambda: deque(maxlen=LOGINS_KEPT))
+    """For each login: whether it succeeded, its milliseconds, and why it failed."""
 
     def event(self, event: Event) -> None:
         """Record a role or a view from the observer, and report it if it changed."""
@@ -59,20 +64,20 @@ class Board:
             self.roles[name], self.since[name] = role, time.monotonic()
             self.say(f"{name} {role}" if before is None else f"{name} {before} -> {role}")
 
-    def _view(self, name: str, of: str, sees: str) -> None:
+    def _view(self, name: str, group: str, leader: str) -> None:
         seen = self.views.setdefault(name, {})
-        before = seen.get(of)
-        seen[of] = sees or "none"
-        if before not in (None, seen[of]) and sees != name:
-            self.say(f"{name} now sees {seen[of]} as the leader of {of}")
+        before = seen.get(group)
+        seen[group] = leader or "none"
+        if before not in (None, seen[group]) and leader != name:
+            self.say(f"{name} now sees {seen[group]} as the leader of {group}")
 
     def login(self, ok: bool, ms: float, why: str) -> None:
         """Record a finished login, and report a failure and the first success after one."""
-        back = ok and bool(self.logins) and not self.logins[-1][0]
+        recovered = ok and bool(self.logins) and not self.logins[-1][0]
         self.logins.append((ok, ms, why))
         if not ok:
             self.say(f"login FAILED after {ms:.0f} ms: {why}")
-        elif back:
+        elif recovered:
             self.say(f"logins succeed again ({ms:.0f} ms)")
 
     def summary(self) -> str:
@@ -86,23 +91,25 @@ class Board:
         return f"logins: {len(good)} of the last {len(self.logins)} succeeded{middle}{last}"
 
     def table(self) -> Table:
-        """Return all as a terminal's table."""
+        """Return the board as a table for a terminal."""
         table = Table(box=None, pad_edge=False, caption=self.summary(), caption_justify="left")
         for heading in ("instance", "role", "for", "sees as leader"):
             table.add_column(heading, justify="right" if heading == "for" else "left", min_width=9)
         for name, role in self.roles.items():
             seen = self.views.get(name, {})
-            others = sorted({f"{of}: {leader}" if len(seen) > 1 else leader for of, leader in seen.items()} - {name})
+            others = sorted(
+                {f"{group}: {leader}" if len(seen) > 1 else leader for group, leader in seen.items()} - {name}
+            )
             age = f"{time.monotonic() - self.since[name]:.0f} s"
             table.add_row(name, f"[{_colour(role)}]{role}[/]", age, ", ".join(others))
         return table
 
 
-ILL = ("no answer", "sealed", "waiting")
+UNHEALTHY_ROLES = ("no answer", "sealed", "waiting")
 
 
 def _colour(role: str) -> str:
-    return "red" if role in ILL else "bold green" if role in LEADING else "default"
+    return "red" if role in UNHEALTHY_ROLES else "bold green" if role in LEADING else "default"
 
 
 def watch(target: Target, seconds: float | None, console: Console) -> None:
@@ -116,14 +123,14 @@ async def _watch(target: Target, seconds: float | None, console: Console) -> Non
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, stopping.set)
     live = is_live(console)
-    board = Board(say=(lambda _: None) if live else _lines(console))
+    board = Board(say=(lambda _: None) if live else _line_printer(console))
     # show all instances from the start in the platform's order, even those that have not answered yet
     if live:
         board.roles = {instance.name: "asked" for instance in target.instances()}
         board.since = dict.fromkeys(board.roles, time.monotonic())
-    asked = _watches(target, board)
-    show = _show(board, console) if live else _repeat(board)
-    tasks = [asyncio.ensure_future(job) for job in (asked.run(), _logins(target, board), show)]
+    roles = _watches(target, board)
+    show = _show(board, console) if live else _print_summaries(board)
+    tasks = [asyncio.ensure_future(job) for job in (roles.run(), _logins(target, board), show)]
     ended = asyncio.ensure_future(stopping.wait())
     try:
         done, _ = await asyncio.wait({ended, *tasks}, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
@@ -175,13 +182,13 @@ async def _show(board: Board, console: Console) -> None:
             await asyncio.sleep(0.25)
 
 
-async def _repeat(board: Board) -> None:
+async def _print_summaries(board: Board) -> None:
     while True:
         await asyncio.sleep(SAY_EVERY_S)
         board.say(board.summary())
 
 
-def _lines(console: Console) -> Callable[[str], None]:
+def _line_printer(console: Console) -> Callable[[str], None]:
     def say(text: str) -> None:
         console.print(f"{time.strftime('%H:%M:%S')} {text}", markup=False, highlight=False, soft_wrap=True)
         console.file.flush()

@@ -1,4 +1,8 @@
-"""Reads the ids and secrets of identity's clients from Vault, because ZITADEL generates them."""
+"""Finds out how the suite's clients log in to BlinkChamber's identity server.
+
+ZITADEL generates the ids and secrets of its OAuth clients, and the installer stores them in Vault at `PATH`. This
+module reads them once and keeps them in private files for the client processes.
+"""
 
 from __future__ import annotations
 

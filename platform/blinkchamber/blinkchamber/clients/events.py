@@ -1,4 +1,9 @@
-"""Tracks the identity's events: how late each arrives, and which were written and delivered."""
+"""The client that tests the event relay, and the final read that shows whether every event was delivered.
+
+ZITADEL writes events to PostgreSQL. The relay copies them to three Redis lists, from which a consumer writes them to
+the table `events_delivered`. During a round, `EventrelayPath` causes events and times their delivery. Afterwards,
+`read_both_sides` lists the written and the delivered ones for the checkers.
+"""
 
 from __future__ import annotations
 
@@ -48,46 +53,46 @@ class EventrelayPath(Path):
         self._options = route.options(route.address, route.port)
         self._client: aiohttp.ClientSession | None = None
         self._awaited: dict[str, asyncio.Future[None]] = {}
-        self._looking: asyncio.Task[None] | None = None
+        self._polling: asyncio.Task[None] | None = None
 
     async def operate(self, attempt: Attempt) -> None:
         """Cause one event and return once it was delivered."""
-        if self._looking is None:
-            self._looking = asyncio.create_task(self._look())
+        if self._polling is None:
+            self._polling = asyncio.create_task(self._poll())
         attempt.sent = True
-        identity = await self._cause(attempt)
+        session_id = await self._cause_event(attempt)
         attempt.step = WAITING
         arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._awaited[identity] = arrived
+        self._awaited[session_id] = arrived
         try:
             await arrived
         finally:
-            self._awaited.pop(identity, None)
+            self._awaited.pop(session_id, None)
 
     async def close(self) -> None:
-        """Stop looking and close the kept connections."""
-        if self._looking is not None:
-            self._looking.cancel()
-            await asyncio.gather(self._looking, return_exceptions=True)
+        """Stop polling and close the kept connections."""
+        if self._polling is not None:
+            self._polling.cancel()
+            await asyncio.gather(self._polling, return_exceptions=True)
         if self._client is not None:
             await self._client.close()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
-        """Never certain: an event may be written though its request failed, and arrive after the deadline."""
+        """Call every failure unknown: an event may be written though its request failed, and may arrive late."""
         step = attempt.step or "session"
         if isinstance(error, LoginFailed):
             return "unknown", str(error)
         return "unknown", f"{step}:{'deadline' if isinstance(error, TimeoutError) else type(error).__name__}"
 
-    async def _cause(self, attempt: Attempt) -> str:
+    async def _cause_event(self, attempt: Attempt) -> str:
         person = next(self._people)
         headers = {"authorization": f"Bearer {person.login_client_token}"}
         user = {"checks": {"user": {"loginName": person.login_name}}}
         attempt.step = "session"
-        identity = str((await self._call("POST", "/v2/sessions", headers, user))["sessionId"])
+        session_id = str((await self._call("POST", "/v2/sessions", headers, user))["sessionId"])
         attempt.step = "logout"
-        await self._call("DELETE", f"/v2/sessions/{identity}", headers, {})
-        return identity
+        await self._call("DELETE", f"/v2/sessions/{session_id}", headers, {})
+        return session_id
 
     async def _call(self, method: str, target: str, headers: dict[str, str], body: dict[str, Any]) -> dict[str, Any]:
         if self._client is None:
@@ -96,23 +101,23 @@ class EventrelayPath(Path):
         async with self._client.request(method, address, headers=headers, json=body) as answer:
             if answer.status >= 300:
                 raise LoginFailed(f"{'session' if method == 'POST' else 'logout'}:{answer.status}")
-            told: dict[str, Any] = await answer.json()
-            return told
+            parsed: dict[str, Any] = await answer.json()
+            return parsed
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         """Query for all awaited events forever, over one connection that is reopened when it breaks."""
         while True:
             with contextlib.suppress(psycopg.Error, OSError):
                 async with await connect_async(**self._options) as connection:
-                    await self._look_with(connection)
+                    await self._poll_with(connection)
             await asyncio.sleep(LOOK_EVERY_S)
 
-    async def _look_with(self, connection: psycopg.AsyncConnection[Any]) -> None:
+    async def _poll_with(self, connection: psycopg.AsyncConnection[Any]) -> None:
         while True:
             if self._awaited:
                 cursor = await connection.execute(ARRIVED, (list(self._awaited),))
-                for (identity,) in await cursor.fetchall():
-                    if (arrived := self._awaited.get(identity)) and not arrived.done():
+                for (session_id,) in await cursor.fetchall():
+                    if (arrived := self._awaited.get(session_id)) and not arrived.done():
                         arrived.set_result(None)
             await asyncio.sleep(LOOK_EVERY_S)
 
@@ -141,6 +146,7 @@ WHERE "position" >= %s AND "position" < %s ORDER BY serial
 """
 
 Span = tuple[Decimal, Decimal]
+"""The positions in ZITADEL's event store from which, and below which, events are read."""
 
 
 def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: float) -> list[EventRead]:
@@ -152,14 +158,14 @@ def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: flo
         span, written = _written(store)
     except (psycopg.Error, OSError) as error:
         return [_failed("store", queue, error) for queue in QUEUES] + [_failed("consumer", q, error) for q in QUEUES]
-    said = [EventRead("store", queue, time.monotonic_ns(), ids) for queue, ids in written.items()]
+    store_reads = [EventRead("store", queue, time.monotonic_ns(), ids) for queue, ids in written.items()]
     expected = sum(map(len, written.values()))
     try:
         with contextlib.suppress(Timeout):  # a checker names the missing ones
             until(lambda: _arrived(consumer, span) >= expected, within_s, "all is delivered", 0.3)
-        return said + _delivered(consumer, span)
+        return store_reads + _delivered(consumer, span)
     except (psycopg.Error, OSError) as error:
-        return said + [_failed("consumer", queue, error) for queue in QUEUES]
+        return store_reads + [_failed("consumer", queue, error) for queue in QUEUES]
 
 
 def event_reads(target: Target, spec: Spec, since: float) -> list[EventRead]:
@@ -168,6 +174,7 @@ def event_reads(target: Target, spec: Spec, since: float) -> list[EventRead]:
 
 
 def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
+    """Return the span of the events that are certainly committed, and their ids in order, by list."""
     from eventrelay.table import classify  # the relay's own table, installed where a relay runs
 
     lists: dict[str, list[str]] = {queue: [] for queue in QUEUES}
@@ -175,8 +182,8 @@ def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
         row = connection.execute(_HORIZON).fetchone()
         span = (Decimal(str(store.since)), row[0] if row else Decimal(0))
         rows = connection.execute(_WRITTEN, span).fetchall()
-    for kind, identity, _position, _order in sorted(rows, key=lambda row: (row[2], row[3], row[1])):
-        lists[classify(kind)[0]].append(identity)
+    for event_type, event_id, _position, _order in sorted(rows, key=lambda row: (row[2], row[3], row[1])):
+        lists[classify(event_type)[0]].append(event_id)
     return span, lists
 
 
@@ -189,13 +196,14 @@ def _arrived(consumer: PostgresqlRoute, span: Span) -> int:
 def _delivered(consumer: PostgresqlRoute, span: Span) -> list[EventRead]:
     with _connect(consumer) as connection:
         rows: list[tuple[str, str, int | None]] = connection.execute(_DELIVERED, span).fetchall()
-    return [_read(queue, [(identity, times) for name, identity, times in rows if name == queue]) for queue in QUEUES]
+    return [_read(queue, [(event_id, times) for name, event_id, times in rows if name == queue]) for queue in QUEUES]
 
 
 def _read(queue: str, rows: Iterable[tuple[str, int | None]]) -> EventRead:
+    """Return the consumer's side of a list; each row has an event's id and how often it has arrived."""
     rows = list(rows)
-    removed = sum((times or 1) - 1 for times in dict(rows).values())
-    return EventRead("consumer", queue, time.monotonic_ns(), [identity for identity, _ in rows], removed)
+    duplicates = sum((times or 1) - 1 for times in dict(rows).values())
+    return EventRead("consumer", queue, time.monotonic_ns(), [event_id for event_id, _ in rows], duplicates)
 
 
 def _connect(route: EventsRoute | PostgresqlRoute) -> psycopg.Connection[Any]:

@@ -1,4 +1,8 @@
-"""A small film, and boxes that make each upload a different file without changing the picture."""
+"""The film that the upload client sends, and the marks that identify each of its chunks.
+
+An MP4 file is a sequence of boxes. Players skip a box of the type `free`, so such a box can carry an operation's id
+without changing the picture.
+"""
 
 from __future__ import annotations
 

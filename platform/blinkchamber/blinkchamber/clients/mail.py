@@ -1,4 +1,8 @@
-"""Sends and reads mail as mail clients do, and decides which failures prove that no mail was accepted."""
+"""The clients that send and read mail during a round, and the final read of the mailboxes.
+
+Clients connect to a front, which is nginx before Postfix, Dovecot and the webmail. Each mail carries its id and a
+checksum in a header, so the final read can tell lost, duplicated and changed mails.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,7 @@ MARKED = re.compile(rf"^{MARK}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
 SEND = "send"
 """The history's name for sending a mail."""
 READ_WITHIN_S = 20.0
+"""Seconds for one IMAP command of the final read."""
 CLIENT = "client.test"
 """The client's host name; without it, smtplib would query DNS."""
 LARGEST = 1_000_000
@@ -98,32 +103,32 @@ class MailPath(Path):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to the fronts or the path is unknown."""
-        kinds: dict[str, Callable[[Attempt, list[str]], None]] = {
+        operations: dict[str, Callable[[Attempt, list[str]], None]] = {
             "fresh": self._send,
             "read": self._read,
             "webmail": self._page,
         }
-        kind = path.path.partition("/")[2]
-        if kind not in kinds:
-            raise ValueError(f"{path.path} is unknown; there are {', '.join(kinds)}")
-        self.op = SEND if kind == "fresh" else "read"
-        self._run, self._route, self._do = spec.run, MailRoute.of(spec), kinds[kind]
+        chosen = path.path.partition("/")[2]
+        if chosen not in operations:
+            raise ValueError(f"{path.path} is unknown; there are {', '.join(operations)}")
+        self.op = SEND if chosen == "fresh" else "read"
+        self._run, self._route, self._operation = spec.run, MailRoute.of(spec), operations[chosen]
         self._context, self._turns = trust(self._route.ca_file), turns(self._route.address)
         self._password, self._people = secret(self._route.password_file), itertools.cycle(people(self._route))
         self._sending, self._threads = threading.Lock(), ThreadPoolExecutor(OPEN, initializer=take_precedence)
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
-        await asyncio.get_running_loop().run_in_executor(self._threads, self._do, attempt, next(self._turns))
+        await asyncio.get_running_loop().run_in_executor(self._threads, self._operation, attempt, next(self._turns))
 
     async def close(self) -> None:
         """Cancel the operations that have not started."""
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
-        """A failure before DATA is certain, a later one unknown; an operation abandoned before DATA stops sending."""
+        """Call a failure before DATA certain and a later one unknown, and keep the thread from sending afterwards."""
         with self._sending:
-            attempt.abort = attempt.abort or _nothing
+            attempt.abort = attempt.abort or _mark_abandoned
             return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{reason(error)}"
 
     def _send(self, attempt: Attempt, fronts: list[str]) -> None:
@@ -131,15 +136,15 @@ class MailPath(Path):
         recipient = next(self._people)
         mail = compose(self._run, attempt.id, sender, recipient)
         connect = smtplib.SMTP_SSL(local_hostname=CLIENT, timeout=attempt.deadline_s, context=self._context)
-        with _first(fronts, lambda front: _greeted(connect, front, self._route.submission)) as client:
-            _go_on(attempt, "login")
+        with _at_first_front(fronts, lambda front: _greeted(connect, front, self._route.submission)) as client:
+            _begin_step(attempt, "login")
             client.login(sender, self._password)
-            _go_on(attempt, "envelope")
+            _begin_step(attempt, "envelope")
             for code, answer in (client.mail(sender), client.rcpt(recipient)):
                 if code != 250:
                     raise smtplib.SMTPResponseException(code, answer)
             with self._sending:
-                _go_on(attempt, "data")
+                _begin_step(attempt, "data")
                 attempt.sent = True
             code, answer = client.data(mail)
             if code != 250:
@@ -150,10 +155,10 @@ class MailPath(Path):
             port, timeout = self._route.imap, attempt.deadline_s
             return imaplib.IMAP4_SSL(front, port, ssl_context=self._context, timeout=timeout)
 
-        with _first(fronts, connect) as client:
-            _go_on(attempt, "login")
+        with _at_first_front(fronts, connect) as client:
+            _begin_step(attempt, "login")
             client.login(next(self._people), self._password)
-            _go_on(attempt, "select")
+            _begin_step(attempt, "select")
             client.select(readonly=True)
 
     def _page(self, attempt: Attempt, fronts: list[str]) -> None:
@@ -167,15 +172,15 @@ class MailPath(Path):
             finally:
                 client.close()
 
-        if b"_task=login" not in _first(fronts, ask):
+        if b"_task=login" not in _at_first_front(fronts, ask):
             raise Refused("no-login-page")
 
 
-def _nothing() -> None:
-    """Do nothing: the thread itself checks whether its operation was abandoned."""
+def _mark_abandoned() -> None:
+    """Do nothing. As `attempt.abort`, this only tells the thread that its operation was abandoned."""
 
 
-def _go_on(attempt: Attempt, step: str) -> None:
+def _begin_step(attempt: Attempt, step: str) -> None:
     """Begin the next step, unless the operation was abandoned and would only add load."""
     if attempt.abort:
         raise Refused("given-up")
@@ -189,7 +194,7 @@ def _greeted(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SMTP_SS
     return client
 
 
-def _first(fronts: list[str], connect: Callable[[str], Any]) -> Any:
+def _at_first_front(fronts: list[str], connect: Callable[[str], Any]) -> Any:
     """Return the result from the first front that accepts the connection."""
     for front in fronts[:-1]:
         try:
@@ -232,23 +237,23 @@ class Mailboxes(Reader):
         acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
 
         def arrived() -> bool:
-            found = [name(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
-            return acknowledged <= set(found) and len(found) == len(set(found))
+            delivered = [name(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
+            return acknowledged <= set(delivered) and len(delivered) == len(set(delivered))
 
         with contextlib.suppress(Timeout):  # a checker names what is missing or duplicated
             until(arrived, self._spec.final_read_deadline_s, "every mail has arrived once", every=1)
         return [recognise(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
 
     def _fetch(self, instance: Instance, part: str) -> list[bytes]:
-        found, password = [], secret(self._route.password_file)
+        parts, password = [], secret(self._route.password_file)
         for person in people(self._route):
             with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
                 client.login(person, password)
                 client.select(readonly=True)
                 numbers = client.search(None, "HEADER", MARK, f'"{self._spec.run} "')[1][0].split()
                 answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
-                found += [each[1] for each in answer if isinstance(each, tuple)]
-        return found
+                parts += [each[1] for each in answer if isinstance(each, tuple)]
+        return parts
 
 
 class Mail(PathKind):

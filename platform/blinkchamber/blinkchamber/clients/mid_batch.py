@@ -1,4 +1,8 @@
-"""Holds a consumer of events in the middle of a batch, so that a fault hits it there."""
+"""Holds the event consumer in the middle of a batch, so that a fault hits it there.
+
+The consumer moves a batch to a processing list in Redis, and writes its events to a table. A lock on that table stops
+it between the two.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ WITHIN_S = 10.0
 # Readers continue; writers wait after they wrote the ids of their batch and before they commit.
 HOLD = "LOCK TABLE events_delivered IN EXCLUSIVE MODE"
 WAITS = "SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'events_delivered'::regclass"
-IN_HAND = tuple(f"zitadel:events:{queue}:processing" for queue in ("high", "normal", "low"))
+PROCESSING_LISTS = tuple(f"zitadel:events:{queue}:processing" for queue in ("high", "normal", "low"))
 EVENTS_DATABASE = 1
 
 
@@ -28,13 +32,13 @@ def consumer_mid_batch(target: Target) -> Iterator[None]:
     Timeout if no batch arrived; PlatformError if the consumer has no batch at the end, so nothing was interrupted.
     """
     try:
-        with components.of(target, "postgresql").client() as held, held.transaction():
-            held.execute(HOLD)
-            until(lambda: held.execute(WAITS).fetchone()[0], WITHIN_S, "the consumer is mid-batch", every=0.05)
+        with components.of(target, "postgresql").client() as database, database.transaction():
+            database.execute(HOLD)
+            until(lambda: database.execute(WAITS).fetchone()[0], WITHIN_S, "the consumer is mid-batch", every=0.05)
             yield
-            with components.of(target, "redis").client() as asked:
-                asked.execute_command("SELECT", EVENTS_DATABASE)
-                if not any(asked.llen(key) for key in IN_HAND):
+            with components.of(target, "redis").client() as redis:
+                redis.execute_command("SELECT", EVENTS_DATABASE)
+                if not any(redis.llen(key) for key in PROCESSING_LISTS):
                     raise PlatformError("no batch is in a processing list: the consumer was not hit mid-batch")
     except (psycopg.Error, RedisError) as error:
         raise PlatformError(f"the consumer could not be held mid-batch: {' '.join(str(error).split())}") from None

@@ -1,4 +1,7 @@
-"""How clients reach BlinkChamber's logins, mail and events."""
+"""Addresses and credentials with which clients reach BlinkChamber's logins, mail servers and event store.
+
+A route is such a record. It names files with secrets, never the secrets, so it can be passed to a client process.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +70,7 @@ def services_of_users(target: Target) -> Services:
     settings["bcrypt_cost"] = str(target.settings["zitadel"]["env"]["BCRYPT_COST"])
     files = {"ca.crt": login.ca_file, "password": login.password_file}
     tokens = {"login_client_token": login.login_client_token_file, "api_secret": login.api_secret_file}
-    found = {"identity": Service(login.address, login.port, settings, files | tokens)}
+    services = {"identity": Service(login.address, login.port, settings, files | tokens)}
     if mail := mail_route(target):
-        found["mail"] = Service(mail.address, files=files)
-    return found
+        services["mail"] = Service(mail.address, files=files)
+    return services

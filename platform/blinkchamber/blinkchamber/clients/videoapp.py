@@ -1,4 +1,8 @@
-"""Uploads films to the video application chunk by chunk, and checks the result of each."""
+"""The client that uploads films to the video application during a round, and the final read of those films.
+
+One operation stores one chunk, which carries the operation's id (film.py). A chunk that fails is sent again in the
+background, so that its film becomes complete and is converted.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import contextlib
 import hashlib
 import json
 from itertools import count
+from typing import NamedTuple
 
 import aiohttp
 import httpx
@@ -29,10 +34,19 @@ from chaosblink.waiting import Timeout, until
 CHUNKS = 20
 """Chunks per film. With five chunks a second, a film is converted every 4 s."""
 TITLE = "chaos"
-AGAIN_S, ENDS_WITHIN_S = 0.5, 10.0
-PATIENCE_S = 20.0
-Chunk = tuple[int, int, str]
-"""The film's number, the chunk's number in it, and the operation's id."""
+RETRY_EVERY_S = 0.5
+ENDS_WITHIN_S = 10.0
+"""Seconds at the end of a round in which failed chunks may still be sent."""
+REQUEST_S = 20.0
+"""Seconds for a login, for a retry and for each request of the final read."""
+
+
+class Chunk(NamedTuple):
+    """The number of a film, the position in that film, and the id of the operation that sends it."""
+
+    film: int
+    position: int
+    operation: str
 
 
 class Refusal(Exception):
@@ -56,48 +70,48 @@ class VideoappPath:
         self._limit = path.connections
         self._http: aiohttp.ClientSession | None = None
         self._numbers = count()
-        self._token, self._begun = "", set[int]()
-        self._again: list[Chunk] = []
-        self._repeating: asyncio.Task[None] | None = None
+        self._token, self._created = "", set[int]()
+        self._to_retry: list[Chunk] = []
+        self._retrying: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
         """Log in, and remove what earlier rounds uploaded."""
         person = people(self._route)[0]
         while not self._token:
             with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
-                tokens = await log_in(self._route, self._turns, self._context, person, Attempt("", 0, 0, PATIENCE_S))
+                tokens = await log_in(self._route, self._turns, self._context, person, Attempt("", 0, 0, REQUEST_S))
                 self._token = tokens.access_token
-        self._repeating = asyncio.create_task(self._repeat())
+        self._retrying = asyncio.create_task(self._retry_forever())
         with contextlib.suppress(Refusal, aiohttp.ClientError, OSError, TimeoutError):
-            for each in json.loads(await self._ask("GET", "")):
+            for each in json.loads(await self._request("GET", "")):
                 if each["title"] == TITLE and not each["id"].startswith(name_of(self._run)):
-                    await self._ask("DELETE", f"/{each['id']}")
+                    await self._request("DELETE", f"/{each['id']}")
 
     async def operate(self, attempt: Attempt) -> None:
         """Store one chunk."""
         number = next(self._numbers)
-        chunk = (number // CHUNKS, number % CHUNKS, attempt.id)
+        chunk = Chunk(number // CHUNKS, number % CHUNKS, attempt.id)
         attempt.sent = True
         try:
             await self._store(chunk)
         except BaseException:
-            self._again.append(chunk)
+            self._to_retry.append(chunk)
             raise
 
     async def close(self) -> None:
         """Send the remaining chunks and close the connections."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(ENDS_WITHIN_S):
-                while self._again:
-                    await asyncio.sleep(AGAIN_S)
-        if self._repeating is not None:
-            self._repeating.cancel()
-            await asyncio.gather(self._repeating, return_exceptions=True)
+                while self._to_retry:
+                    await asyncio.sleep(RETRY_EVERY_S)
+        if self._retrying is not None:
+            self._retrying.cancel()
+            await asyncio.gather(self._retrying, return_exceptions=True)
         if self._http is not None:
             await self._http.close()
 
     def verdict(self, error: BaseException, _attempt: Attempt) -> tuple[Outcome, str]:
-        """Never certain, because the chunk is sent again."""
+        """Call every failure unknown, because the chunk is sent again."""
         if isinstance(error, Refusal):
             return "unknown", str(error)
         return "unknown", "deadline" if isinstance(error, TimeoutError) else type(error).__name__
@@ -105,14 +119,16 @@ class VideoappPath:
     async def _store(self, chunk: Chunk) -> None:
         if not self._token:
             raise Refusal("no-token")
-        number, place, identity = chunk
+        number, position, operation = chunk
         film = f"{name_of(self._run)}{number}"
-        if number not in self._begun:
-            await self._ask("PUT", f"/{film}", json.dumps({"title": TITLE, "chunks": CHUNKS}).encode())
-            self._begun.add(number)
-        await self._ask("PUT", f"/{film}/chunks/{place}", (b"" if place else self._source) + films.box(identity))
+        if number not in self._created:
+            await self._request("PUT", f"/{film}", json.dumps({"title": TITLE, "chunks": CHUNKS}).encode())
+            self._created.add(number)
+        await self._request(
+            "PUT", f"/{film}/chunks/{position}", (b"" if position else self._source) + films.box(operation)
+        )
 
-    async def _ask(self, method: str, what: str, body: bytes = b"") -> bytes:
+    async def _request(self, method: str, what: str, body: bytes = b"") -> bytes:
         if self._http is None:
             self._http = session(self._turns, self._context, limit=self._limit)
         url = f"https://{HOST}:{self._route.port}/api/films{what}"
@@ -122,16 +138,16 @@ class VideoappPath:
                 raise Refusal(f"upload:{answer.status}")
             return await answer.read()
 
-    async def _repeat(self) -> None:
+    async def _retry_forever(self) -> None:
         while True:
-            await asyncio.sleep(AGAIN_S)
-            while self._again:
+            await asyncio.sleep(RETRY_EVERY_S)
+            while self._to_retry:
                 try:
-                    async with asyncio.timeout(PATIENCE_S):
-                        await self._store(self._again[0])
+                    async with asyncio.timeout(REQUEST_S):
+                        await self._store(self._to_retry[0])
                 except (Refusal, aiohttp.ClientError, OSError, TimeoutError):
                     break
-                self._again.pop(0)
+                self._to_retry.pop(0)
 
 
 class Uploads(Reader):
@@ -148,7 +164,7 @@ class Uploads(Reader):
     def ids(self, instance: Instance) -> list[str]:
         """Return the ids of all chunks that are there unchanged."""
         with https.plain(instance.address, instance.port) as client:
-            client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(PATIENCE_S)
+            client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(REQUEST_S)
 
             def converted() -> bool:
                 return not any(each["state"] == "waiting" for each in self._films(client))
@@ -165,14 +181,15 @@ class Uploads(Reader):
         return [each for each in known if each["id"].startswith(name_of(self._run))]
 
 
-def _chunks(client: httpx.Client, told: dict) -> list[str]:
-    place = f"/api/films/{told['id']}"
+def _chunks(client: httpx.Client, film: dict) -> list[str]:
+    """Return the ids in the chunks of a film, once for each time that it was converted to a playable file."""
+    path = f"/api/films/{film['id']}"
     times = 1
-    if len(told["stored"]) == told["chunks"]:
-        played = client.get(f"{place}/video")
-        right = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == told["sha256"]
-        times = told["finished"] if right else 0
-    chunks = [client.get(f"{place}/chunks/{number}").raise_for_status().content for number in told["stored"]]
+    if len(film["stored"]) == film["chunks"]:
+        played = client.get(f"{path}/video")
+        is_playable = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == film["sha256"]
+        times = film["finished"] if is_playable else 0
+    chunks = [client.get(f"{path}/chunks/{number}").raise_for_status().content for number in film["stored"]]
     return [identity for chunk in chunks if (identity := films.identity_of(chunk))] * times
 
 

@@ -1,7 +1,10 @@
-"""Creates the suite's project, applications and users in ZITADEL, and stores their ids and secrets in Vault.
+"""Creates the suite's project, applications and test users in ZITADEL, through its API.
 
+`Setup` does this for BlinkChamber, and stores the ids and secrets in Vault. The installers run it as a program:
 `python -m blinkchamber.clients.zitadel_setup` reads an `Order` as one line of JSON, and prints Vault's secret as JSON.
 A second run creates only what is missing, and keeps secrets that still work.
+
+`GuestSetup` does it for the ZITADEL of a user's own chart, and returns the account for a platform file.
 """
 
 from __future__ import annotations
@@ -90,7 +93,7 @@ class _Administrator:
     def __init__(self, zitadel: httpx.Client, token: str, within_s: float) -> None:
         self._zitadel, self._token, self._within_s = zitadel, token, within_s
 
-    def _until(self, step: Callable[[], T], what: str) -> T:
+    def _retry(self, step: Callable[[], T], what: str) -> T:
         try:
             return until(step, self._within_s, what, EVERY_S)
         except Timeout as timeout:
@@ -151,7 +154,7 @@ class _Administrator:
             self._call(procedure, **body)
 
     def _call(self, procedure: str, **body: Any) -> Json:
-        return _json(self._post(f"/zitadel.{procedure}", body))
+        return json_of(self._post(f"/zitadel.{procedure}", body))
 
     def _post(self, path: str, body: Json) -> httpx.Response:
         return self._zitadel.post(path, json=body, headers={"authorization": f"Bearer {self._token}"})
@@ -166,16 +169,16 @@ class Setup(_Administrator):
 
     def run(self) -> dict[str, str]:
         """Return Vault's secret after a user has logged in with it; PlatformError names the step that failed."""
-        stored = self._until(self._stored, "Vault's role `clients` reads the suite's secret")
-        organization = self._until(self._organization, "ZITADEL accepts its administrator's token")
-        self._until(lambda: self._add_users(organization), "ZITADEL has the suite's users")
-        ids, api = self._until(lambda: self._add_applications(organization), "ZITADEL has the suite's applications")
+        stored = self._retry(self._stored, "Vault's role `clients` reads the suite's secret")
+        organization = self._retry(self._organization, "ZITADEL accepts its administrator's token")
+        self._retry(lambda: self._add_users(organization), "ZITADEL has the suite's users")
+        ids, api = self._retry(lambda: self._add_applications(organization), "ZITADEL has the suite's applications")
         if ids.items() <= stored.items() and stored.get(EXPIRES, "") > in_days(RENEWED_DAYS):
             with suppress(Timeout):
-                return until(lambda: self._tried(stored), DOUBT_S, "the stored secrets work", EVERY_S)
-        fresh = ids | self._until(lambda: self._new_secrets(api), "ZITADEL generates the suite's secrets")
-        self._until(lambda: self._ask_vault("POST", {"data": fresh}), "Vault stores the suite's secret")
-        self._until(lambda: self._tried(fresh), "a test user logs in")
+                return until(lambda: self._verified(stored), DOUBT_S, "the stored secrets work", EVERY_S)
+        fresh = ids | self._retry(lambda: self._new_secrets(api), "ZITADEL generates the suite's secrets")
+        self._retry(lambda: self._ask_vault("POST", {"data": fresh}), "Vault stores the suite's secret")
+        self._retry(lambda: self._verified(fresh), "a test user logs in")
         if EXPIRES not in stored:
             self._remove_endless_tokens()
         return fresh
@@ -192,8 +195,8 @@ class Setup(_Administrator):
 
     def _ask_vault(self, method: str, body: Json | None = None) -> Json:
         role = {"role_id": "clients", "secret_id": self._order.vault_password}
-        token = _json(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
-        return _json(self._vault.request(method, f"/v1/{PATH}", json=body, headers={"X-Vault-Token": token}))
+        token = json_of(self._vault.post("/v1/auth/approle/login", json=role))["auth"]["client_token"]
+        return json_of(self._vault.request(method, f"/v1/{PATH}", json=body, headers={"X-Vault-Token": token}))
 
     def _add_users(self, organization: str) -> bool:
         self._add_login_client(organization, ROLES)
@@ -225,7 +228,7 @@ class Setup(_Administrator):
         expires = in_days(TOKEN_DAYS)
         return {"api_secret": secret, "token": self._new_token(expires)["token"], EXPIRES: expires}
 
-    def _tried(self, secret: dict[str, str]) -> dict[str, str]:
+    def _verified(self, secret: dict[str, str]) -> dict[str, str]:
         """Log the newest user in and introspect the token, as a run does. Return `secret`, or raise LoginFailed."""
         name, password = _login_name(self._order.users - 1), self._order.user_password
         person = Person(name, password, secret["token"], secret["client_id"], login_client_id=NAME)
@@ -235,23 +238,28 @@ class Setup(_Administrator):
         return secret
 
 
-class _GuestSetup(_Administrator):
+class GuestSetup(_Administrator):
     """The set-up of another team's ZITADEL, for the entry `identity` of a platform file."""
 
     def run(self, names: list[str], password: str, expires: str) -> dict[str, str]:
         """Return the entry's account after a user has logged in with it; PlatformError names the step that failed."""
-        organization = self._until(self._organization, "ZITADEL accepts its administrator's token")
-        self._until(lambda: self._add_users(organization, names, password), "ZITADEL has the test users")
-        client_id = self._until(lambda: self._add_application(organization), "ZITADEL has the suite's application")
-        made = self._until(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
+        organization = self._retry(self._organization, "ZITADEL accepts its administrator's token")
+        self._retry(lambda: self._add_users(organization, names, password), "ZITADEL has the test users")
+        client_id = self._retry(lambda: self._add_application(organization), "ZITADEL has the suite's application")
+        made = self._retry(lambda: self._new_token(expires), "ZITADEL generates the login client's token")
         token = made["token"]
         person = Person(names[-1], password, token, client_id, login_client_id=NAME, session_s=60)
-        self._until(lambda: self._log_in(person), "a test user logs in")
+        self._retry(lambda: self._log_in(person), "a test user logs in")
         client = {"client_id": client_id, "redirect_uri": person.redirect_uri}
         users = {"username": "\n".join(names), "password": password}
         return (
             users | client | {"login_client_token": token, TOKEN_ID: made.get("tokenId", ""), "login_client_id": NAME}
         )
+
+    def lacks_application_api(self) -> bool:
+        """Return whether this ZITADEL is too old for version 2 of the API for applications."""
+        answer = self._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
+        return answer.status_code in (404, 501) and "unable to set instance" not in answer.text
 
     def _add_users(self, organization: str, names: list[str], password: str) -> bool:
         self._add_login_client(organization, ROLES[:1])
@@ -264,12 +272,12 @@ class _GuestSetup(_Administrator):
         return str(found["login"]["oidcConfiguration"]["clientId"])
 
 
-class _EarlyGuestSetup(_GuestSetup):
-    """The same before ZITADEL 4.5, which has roles, projects and applications only in its first API."""
+class _GuestSetupBefore45(GuestSetup):
+    """The set-up of a ZITADEL before 4.5, which has roles, projects and applications only in its first API."""
 
     def _grant(self, roles: list[str]) -> None:
         with suppress(Exists):
-            _json(self._post("/admin/v1/members", {"userId": NAME, "roles": roles}))
+            json_of(self._post("/admin/v1/members", {"userId": NAME, "roles": roles}))
 
     def _add_application(self, organization: str) -> str:
         self._zitadel.headers["x-zitadel-orgid"] = organization
@@ -281,17 +289,15 @@ class _EarlyGuestSetup(_GuestSetup):
     def _named(self, collection: str, path: str, body: Json) -> Json:
         """Create an object unless it exists, and return it as its collection lists it."""
         with suppress(Exists):
-            _json(self._post(path, body))
+            json_of(self._post(path, body))
         query = {"queries": [{"nameQuery": {"name": body["name"]}}]}
-        return dict(_json(self._post(f"{collection}/_search", query))["result"][0])
+        return dict(json_of(self._post(f"{collection}/_search", query))["result"][0])
 
 
-def _guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> _GuestSetup:
+def guest_setup(zitadel: httpx.Client, token: str, within_s: float) -> GuestSetup:
     """Return the set-up that fits a ZITADEL's version."""
-    setup = _GuestSetup(zitadel, token, within_s)
-    answer = setup._post(f"/zitadel.{APPLICATIONS}/ListApplications", {})
-    is_early = answer.status_code in (404, 501) and "unable to set instance" not in answer.text
-    return _EarlyGuestSetup(zitadel, token, within_s) if is_early else setup
+    setup = GuestSetup(zitadel, token, within_s)
+    return _GuestSetupBefore45(zitadel, token, within_s) if setup.lacks_application_api() else setup
 
 
 def revoke(zitadel: httpx.Client, token: str, token_id: str) -> None:
@@ -299,7 +305,7 @@ def revoke(zitadel: httpx.Client, token: str, token_id: str) -> None:
     body, headers = {"userId": NAME, "tokenId": token_id}, {"authorization": f"Bearer {token}"}
     answer = zitadel.post(f"/zitadel.{USERS}/RemovePersonalAccessToken", json=body, headers=headers)
     if answer.status_code != httpx.codes.UNAUTHORIZED:
-        _json(answer)
+        json_of(answer)
 
 
 def in_days(days: int) -> str:
@@ -311,14 +317,15 @@ def _login_name(number: int) -> str:
     return f"user-{number}@blinkchamber.test"
 
 
-def _json(answer: httpx.Response) -> Json:
+def json_of(answer: httpx.Response) -> Json:
+    """Return the body of a successful answer; otherwise raise Exists or Refused."""
     if answer.is_success:
         return dict(answer.json())
-    said = " ".join(answer.text.split())
+    text = " ".join(answer.text.split())
     # For an id that is taken, ZITADEL's code is `failed_precondition`, and only its message says "already".
-    exists = "already_exists" in said or ("failed_precondition" in said and "already" in said.lower())
-    exists |= answer.status_code == 409 and "already" in said.lower()  # its first API has numbers for codes
-    raise (Exists if exists else Refused)(f"{answer.url.path.rpartition('/')[2]}: {answer.status_code} {said[:120]}")
+    exists = "already_exists" in text or ("failed_precondition" in text and "already" in text.lower())
+    exists |= answer.status_code == 409 and "already" in text.lower()  # its first API has numbers for codes
+    raise (Exists if exists else Refused)(f"{answer.url.path.rpartition('/')[2]}: {answer.status_code} {text[:120]}")
 
 
 def main() -> None:

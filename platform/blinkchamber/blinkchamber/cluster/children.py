@@ -11,6 +11,7 @@ import psutil
 from chaosblink.system.interrupts import postponed, undisturbed
 
 ENDS_WITHIN_S = 10
+"""Seconds to wait after SIGTERM, and again after SIGKILL."""
 
 
 def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
@@ -33,11 +34,11 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
 
 def _end_with_descendants(pid: int) -> None:
     try:
-        left = [first := psutil.Process(pid), *first.children(recursive=True)]
+        alive = [first := psutil.Process(pid), *first.children(recursive=True)]
     except psutil.NoSuchProcess:
         return
     for end in (psutil.Process.terminate, psutil.Process.kill):
-        for process in left:
+        for process in alive:
             with suppress(psutil.Error):
                 end(process)
-        left = psutil.wait_procs(left, ENDS_WITHIN_S)[1]
+        alive = psutil.wait_procs(alive, ENDS_WITHIN_S)[1]

@@ -1,4 +1,7 @@
-"""Secrets and certificates of a release: created before the first installation and kept by later ones."""
+"""Generates the passwords and certificates of a release as Kubernetes Secrets, which the chart only mounts.
+
+They are created before the first installation, and later installations keep them.
+"""
 
 from __future__ import annotations
 
@@ -68,6 +71,7 @@ _HOLDERS: dict[str, tuple[str, ...]] = {
         "mail-password",
     ),
 }
+"""The secrets of the core's servers, by namespace."""
 HOLDERS = {
     place: (*names, *{name for entry in SERVERS.values() if entry["namespace"] == place for name in entry["secrets"]})
     for place, names in _HOLDERS.items()
@@ -75,6 +79,7 @@ HOLDERS = {
 """Namespace -> exactly the secrets that its pods mount. vault-setup adds the suite's login to Vault."""
 
 LIFETIME = datetime.timedelta(days=397)
+"""The lifetime of the CA, and of certificates that Vault does not renew."""
 RENEW_BEFORE = datetime.timedelta(days=30)
 
 SERVICES = {
@@ -110,21 +115,23 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
 
 def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
     """Create missing secrets in all namespaces, reusing values from other namespaces, and return the number created."""
-    held = {namespace: held_secret(api, namespace, SECRET) for namespace in HOLDERS}
+    existing = {namespace: held_secret(api, namespace, SECRET) for namespace in HOLDERS}
     values: dict[str, bytes] = {}
-    for data in held.values():
+    for data in existing.values():
         values |= data or {}
     # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
     fresh = secret_files.fresh(chain(*HOLDERS.values()), generated_ids and "login-client-token" not in values)
-    made = 0
+    created = 0
     for namespace, names in HOLDERS.items():
-        missing = {name: values.setdefault(name, fresh[name]) for name in names if name not in (held[namespace] or {})}
-        made += len(missing)
+        missing = {
+            name: values.setdefault(name, fresh[name]) for name in names if name not in (existing[namespace] or {})
+        }
+        created += len(missing)
         if missing:
             put_secret(api, namespace, SECRET, missing)
     if held_secret(api, *chart_names.VAULT_INIT) is None:  # create it empty, because the Job may only update it
         put_secret(api, *chart_names.VAULT_INIT, {})
-    return made
+    return created
 
 
 def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
@@ -136,25 +143,26 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     authority = _authority_in_use(api)
     if authority and all(held_secret(api, namespace, name) for namespace, name, _ in CERTIFICATES):
         return authority, False
-    handed_on = renewed and not held_secret(api, *chart_names.VAULT_INIT)
-    made = Authority("blinkchamber", LIFETIME, handed_on)
+    vault_gets_key = renewed and not held_secret(api, *chart_names.VAULT_INIT)
+    new_authority = Authority("blinkchamber", LIFETIME, vault_gets_key)
     for namespace, name, names in CERTIFICATES:
-        put_secret(api, namespace, name, made.files(["127.0.0.1"], list(names)), TLS)
-    if handed_on:
-        put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": made.with_key()})
-    pem = made.certificate().decode()
+        put_secret(api, namespace, name, new_authority.files(["127.0.0.1"], list(names)), TLS)
+    if vault_gets_key:
+        put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": new_authority.with_key()})
+    pem = new_authority.certificate().decode()
     for namespace in HOLDERS:
         put_ca(api, namespace, pem)
     return pem, True
 
 
 def _authority_in_use(api: Api) -> str | None:
-    found = {_ca(api, namespace) for namespace in HOLDERS}
-    if len(found) != 1 or None in found:
+    """Return the CA (PEM) if all namespaces have the same one and it does not expire soon; otherwise None."""
+    copies = {_ca(api, namespace) for namespace in HOLDERS}
+    if len(copies) != 1 or None in copies:
         return None
-    pem = found.pop() or ""
-    left = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc - datetime.datetime.now(datetime.UTC)
-    return pem if left > RENEW_BEFORE else None
+    pem = copies.pop() or ""
+    remaining = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc - datetime.datetime.now(datetime.UTC)
+    return pem if remaining > RENEW_BEFORE else None
 
 
 def serves(api: Api, group: str) -> bool:

@@ -1,4 +1,4 @@
-"""Chooses the images that a kind cluster needs for a platform's values."""
+"""Tells the scripts that build a kind cluster's images which ones a platform with given values needs."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Callable
 
 from blinkchamber.chart import vault_program, zitadel_program
 from blinkchamber.chart.chart_values import complete
-from blinkchamber.cluster.release import values as chosen
+from blinkchamber.cluster.release import values as release_values
 
 
 def variables(
     context: str, overrides: tuple[str, ...], progress: Callable[[str], None] = lambda _: None
 ) -> dict[str, str]:
-    """Return the environment of the scripts that build them."""
-    values = complete(chosen(context, overrides, None))
+    """Return the variables of those scripts: the images to leave out, and the paths of the programs to pack."""
+    values = complete(release_values(context, overrides, None))
     programs = {
         "ZITADEL": zitadel_program.for_image(values, progress),
         "HASHICORP_VAULT": vault_program.chosen(values, progress),
@@ -23,7 +23,7 @@ def variables(
 
 def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
     """Return the images of servers that are switched off, not for clusters, or part of another image."""
-    wanted = complete(chosen(context, overrides, None))
+    wanted = complete(release_values(context, overrides, None))
     used = {
         server.get("image", name)
         for name, server in wanted["servers"].items()

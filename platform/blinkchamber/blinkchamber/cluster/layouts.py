@@ -1,4 +1,8 @@
-"""Identifies a pod's server by the labels of the platform's chart, or by those of the products' own charts."""
+"""Tells from a pod's labels which component it runs, and in which container.
+
+Pods of our chart name their component. With `--upstream`, Vault and ZITADEL come from their makers' charts, which use
+other labels.
+"""
 
 from __future__ import annotations
 

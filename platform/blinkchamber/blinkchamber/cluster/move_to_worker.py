@@ -1,7 +1,8 @@
-"""Chaos Toolkit control: before a node is broken, moves its victims from the control plane to a worker.
+"""A Chaos Toolkit control that moves a fault's victim from the control plane to a worker node first.
 
-A run does this before its clients start (`python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, in JSON), because
-the checkers would take the move for part of the round.
+A node fault on the control plane would also hit Kubernetes itself. A run makes the move before its clients start
+(`python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, in JSON), because the checkers would take it for part of the
+round.
 """
 
 from __future__ import annotations
@@ -33,11 +34,11 @@ logger = logging.getLogger("chaostoolkit")
 
 
 MOVED_S = 60.0
-"""One failover, and the old leader back as a standby."""
+"""Seconds for one failover, until the old leader is back as a standby."""
 
 
 @contextmanager
-def unmarked() -> Iterator[None]:
+def outside_the_round() -> Iterator[None]:
     """Record no events inside this block, because preparations are not part of a round."""
     folder = os.environ.pop(ROUND, None)
     try:
@@ -57,7 +58,7 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             return
         target = open_target()
         component = components.of(target, victim.partition("/")[0])
-        with holding(target), unmarked():
+        with holding(target), outside_the_round():
             inject(target, fault, victim)
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)

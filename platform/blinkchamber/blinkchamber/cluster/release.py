@@ -114,14 +114,14 @@ class Release:
             raise PlatformError(f"{RELEASE} is installed on {self.api.cluster}: use upgrade, or uninstall it first")
         if status:
             self._progress(f"an earlier installation is {status}: removed first")
-            with self._watched("uninstall") as client:
+            with self._helm_action("uninstall") as client:
                 client.uninstall(120)
         if is_kind(self.api.cluster):
             self._progress(said(KIND, here(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
         chosen = vault_product.settle(self.api, chosen)
         self._apply_webhook(chosen)
-        with self._watched("install") as client:
+        with self._helm_action("install") as client:
             client.install(CHART, chosen, within)
         if needs_set_up(complete(chosen)):
             self._set_up_identity(complete(chosen), within)
@@ -135,8 +135,8 @@ class Release:
 
         `chosen` are the values of the planned installation, which determine whether Vault renews the certificates.
         """
-        self._namespaces(allow_chaos or is_kind(self.api.cluster))
-        return self._generated(chosen)
+        self._create_namespaces(allow_chaos or is_kind(self.api.cluster))
+        return self._ensure_generated(chosen)
 
     def upgrade(self, chosen: dict[str, Any], within: int = WITHIN_S) -> None:
         """Upgrade to the local chart and its defaults, with the values given earlier and `chosen` on top.
@@ -150,24 +150,10 @@ class Release:
         chosen = with_text_variables(laid_over(before, chosen))
         if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):  # as in a copy of values.yaml
             chosen = laid_over(chosen, {"vault": {"product": "vault"}})
-        if switched := [key for key, _ in sorted(_switches(chosen) - _switches(before))]:
-            raise PlatformError(
-                f"{' and '.join(switched)} cannot be changed while the platform runs, because servers are replaced one "
-                "by one: uninstall it without --purge and install it again, which keeps all data"
-            )
-        if is_hashicorp(chosen) != is_hashicorp(before):
-            raise PlatformError(
-                "vault.product cannot be changed, because neither product can unseal the other's data: "
-                "install a new platform with it"
-            )
-        if runs_program(chosen) != runs_program(before):
-            raise PlatformError(
-                "zitadel.program cannot be added or removed, because ZITADEL and its stand-in cannot read each other's "
-                "database: install a new platform with it"
-            )
-        chosen = laid_over(chosen, self._generated(chosen))
+        _refuse_impossible_upgrade(before, chosen)
+        chosen = laid_over(chosen, self._ensure_generated(chosen))
         settle(Applier(self.api), rendered(chosen))
-        with self._watched("upgrade") as client:
+        with self._helm_action("upgrade") as client:
             client.upgrade(CHART, chosen, within)
         if runs_program(chosen):  # the Vault of an earlier release's stand-in has no role for the set-up
             self._set_up_identity(complete(chosen), within)
@@ -176,27 +162,27 @@ class Release:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
         self.helm_status()
         settle(Applier(self.api), rendered(self.chosen_values(revision)))
-        earlier = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
-        now = generated.bundle_in_use(self.api)
-        if not earlier or now in ("", earlier):
+        earlier_ca = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
+        current_ca = generated.bundle_in_use(self.api)
+        if not earlier_ca or current_ca in ("", earlier_ca):
             self._roll_back(revision, within)
             return
         # Helm refuses to overwrite the renewed webhook, and with the earlier CA no identity pod can be created.
-        generated.put_webhook_ca(self.api, earlier)
+        generated.put_webhook_ca(self.api, earlier_ca)
         try:
             self._roll_back(revision, within, wait=False)
         finally:
-            generated.put_webhook_ca(self.api, now)
+            generated.put_webhook_ca(self.api, current_ca)
         require(lambda: all(each.whole for each in self.workloads()), within, "every pod is ready", every=0.5)
 
     def _roll_back(self, revision: int | None, within: int, wait: bool = True) -> None:
-        with self._watched("rollback") as client:
+        with self._helm_action("rollback") as client:
             client.rollback(revision, within, wait)
 
     def uninstall(self, purge: bool = False, within: int = 180) -> None:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
         self.helm_status()
-        with self._watched("uninstall") as client:
+        with self._helm_action("uninstall") as client:
             client.uninstall(within)
         with suppress(Missing):  # Helm leaves the pod of its test
             self.api.ask("delete the test's pod", f"{CORE}/namespaces/database/pods/platform-test", "DELETE")
@@ -207,7 +193,7 @@ class Release:
     def test(self, within: int = 120) -> str:
         """Run the chart's test and return its log; PlatformError if a path does not answer."""
         try:
-            with self._watched("test") as client:
+            with self._helm_action("test") as client:
                 client.test(within)
         except PlatformError as error:
             raise PlatformError(f"{error}; the test said: {' '.join(self._test_log()[-3:])}") from None
@@ -258,23 +244,28 @@ class Release:
         """Return a line for each pod that is not ready."""
         return unready(self.api)
 
-    def _generated(self, chosen: dict[str, Any]) -> dict[str, Any]:
-        whole = complete(chosen)
-        renewed = all(part["enabled"] for part in (whole["certificates"], whole["vault"], whole["vault"]["setup"]))
-        ids = (
-            whole["zitadel"].get("generatedIds") and whole["zitadel"]["enabled"] and whole["vault"]["setup"]["enabled"]
+    def _ensure_generated(self, chosen: dict[str, Any]) -> dict[str, Any]:
+        """Create missing secrets and certificates, and return the values below `tls` that refer to them."""
+        all_values = complete(chosen)
+        renewed = all(
+            part["enabled"] for part in (all_values["certificates"], all_values["vault"], all_values["vault"]["setup"])
         )
-        made = generated.ensure_secrets(self.api, bool(ids))
+        generates_ids = (
+            all_values["zitadel"].get("generatedIds")
+            and all_values["zitadel"]["enabled"]
+            and all_values["vault"]["setup"]["enabled"]
+        )
+        new_secrets = generated.ensure_secrets(self.api, bool(generates_ids))
         authority, created = generated.ensure_certificates(self.api, renewed)
-        self._progress(f"secrets: {made} made; certificates: {'made' if created else 'kept'}")
-        certificates = cert_manager.wanted(self.api, authority) if renewed and whole["tls"]["certManager"] else []
-        bundle, before = base64.b64encode(authority.encode()).decode(), whole["tls"]
+        self._progress(f"secrets: {new_secrets} made; certificates: {'made' if created else 'kept'}")
+        certificates = cert_manager.wanted(self.api, authority) if renewed and all_values["tls"]["certManager"] else []
+        bundle, before = base64.b64encode(authority.encode()).decode(), all_values["tls"]
         checksum = _checksum(bundle)
         if renewed and not created and before["caBundle"]:  # running servers have read a renewed CA by themselves
             checksum = before.get("caChecksum") or _checksum(before["caBundle"])
         return {"tls": {"caBundle": bundle, "caChecksum": checksum, "certificates": certificates}}
 
-    def _namespaces(self, allow_chaos: bool) -> None:
+    def _create_namespaces(self, allow_chaos: bool) -> None:
         """Create the missing namespaces. One that the user has made keeps its Pod Security level, and is not purged."""
         for name in generated.HOLDERS:
             labels = dict([chart_names.PART_OF])
@@ -297,31 +288,31 @@ class Release:
             self.api.put(WEBHOOKS, webhook)
 
     @contextmanager
-    def _watched(self, what: str) -> Iterator[helm.Helm]:
+    def _helm_action(self, what: str) -> Iterator[helm.Helm]:
         """Yield a client for one action, which reports the components that become ready meanwhile."""
-        began, told = time.monotonic(), set[str]()
+        began, reported = time.monotonic(), set[str]()
 
         def report() -> None:
             with suppress(PlatformError):  # the API server may be busy; the action itself reports problems
-                whole = {each.name: each for each in workloads(self.api) if each.whole}
-                for name in whole.keys() - told:
+                ready = {each.name: each for each in workloads(self.api) if each.whole}
+                for name in ready.keys() - reported:
                     passed = f"{time.monotonic() - began:.1f} s"
-                    self._progress(f"{name} {whole[name].ready}/{whole[name].wanted} ready after {passed}")
-                told.clear()
-                told.update(whole)
+                    self._progress(f"{name} {ready[name].ready}/{ready[name].wanted} ready after {passed}")
+                reported.clear()
+                reported.update(ready)
 
         with _helm_errors(what, self.unready if what in ("install", "upgrade", "rollback") else list):
             yield replace(self._helm, meanwhile=report)
         self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
 
     def _purge(self, within: float) -> None:
-        def left() -> list[str]:
-            found = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=PART_OF)
-            return [each["metadata"]["name"] for each in found["items"] if _is_ours(each["metadata"])]
+        def remaining() -> list[str]:
+            listed = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=PART_OF)
+            return [each["metadata"]["name"] for each in listed["items"] if _is_ours(each["metadata"])]
 
-        for name in left():
+        for name in remaining():
             self.api.ask(f"delete namespace {name}", f"{CORE}/namespaces/{name}", "DELETE")
-        require(lambda: not left(), within, "the namespaces are gone", every=0.5)
+        require(lambda: not remaining(), within, "the namespaces are gone", every=0.5)
         self._progress("the namespaces that the installer created are gone, with their volumes and secrets")
 
 
@@ -336,17 +327,36 @@ def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator
         raise PlatformError(f"{what} of {RELEASE} failed: {error!s:.400}{reasons}") from None
 
 
+def _refuse_impossible_upgrade(before: dict[str, Any], chosen: dict[str, Any]) -> None:
+    """Raise PlatformError for a change of values that running servers or their data would not survive."""
+    if switched := [key for key, _ in sorted(_shared_settings(chosen) - _shared_settings(before))]:
+        raise PlatformError(
+            f"{' and '.join(switched)} cannot be changed while the platform runs, because servers are replaced one "
+            "by one: uninstall it without --purge and install it again, which keeps all data"
+        )
+    if is_hashicorp(chosen) != is_hashicorp(before):
+        raise PlatformError(
+            "vault.product cannot be changed, because neither product can unseal the other's data: "
+            "install a new platform with it"
+        )
+    if runs_program(chosen) != runs_program(before):
+        raise PlatformError(
+            "zitadel.program cannot be added or removed, because ZITADEL and its stand-in cannot read each other's "
+            "database: install a new platform with it"
+        )
+
+
 def _is_ours(namespace: Json) -> bool:
     """Return whether the installer has created a namespace with the platform's label, which the owner uses too."""
     name = namespace["name"]
     return name == names.NAMESPACE or (name in generated.HOLDERS and POD_SECURITY in namespace["labels"])
 
 
-def _switches(chosen: dict[str, Any]) -> set[tuple[str, bool]]:
+def _shared_settings(chosen: dict[str, Any]) -> set[tuple[str, bool]]:
     """Return the settings on which all running servers must agree, each with its key."""
-    whole = complete(chosen)
-    tls = bool(whole["tls"].get("everywhere"))
-    return {("tls.everywhere", tls), ("redis.sentinel.auth", sentinels_have_password(whole))}
+    all_values = complete(chosen)
+    tls = bool(all_values["tls"].get("everywhere"))
+    return {("tls.everywhere", tls), ("redis.sentinel.auth", sentinels_have_password(all_values))}
 
 
 def _checksum(text: str) -> str:

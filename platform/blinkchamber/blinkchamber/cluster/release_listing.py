@@ -1,4 +1,7 @@
-"""Lists the release's instances, including missing ones, and its workloads."""
+"""Lists the servers of the Helm release in a cluster, and says which of its workloads and pods are ready.
+
+A server whose pod is missing is listed too, with an address that refuses connections, so that it shows as down.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +25,18 @@ NOWHERE = "127.255.255.254"
 """Address of instances without one: nothing listens there, so connections are refused immediately."""
 PART_OF = "=".join(chart_names.PART_OF)
 WORKLOADS_FRESH_S = 2.0
+"""Seconds for which the list of workloads is reused."""
 
 
 @lru_cache(maxsize=4)
 def namespaces(api: Api) -> tuple[str, ...]:
     """Return the platform's namespaces; those added by later releases only if the caller can read them."""
-    return tuple(name for name in chart_names.PLATFORM_NAMESPACES if name not in chart_names.LATER or _has(api, name))
+    return tuple(
+        name for name in chart_names.PLATFORM_NAMESPACES if name not in chart_names.LATER or _can_read(api, name)
+    )
 
 
-def _has(api: Api, namespace: str) -> bool:
+def _can_read(api: Api, namespace: str) -> bool:
     try:
         api.namespace(namespace)
     except Away:
@@ -48,34 +54,34 @@ class ReleaseListing(Listing):
         self._workloads: tuple[float, dict[str, list[Json]]] = (-WORKLOADS_FRESH_S, {})
 
     def _read(self) -> list[Member]:
-        return [member for namespace in namespaces(self._api) for member in self._of(namespace)]
+        return [member for namespace in namespaces(self._api) for member in self._members_in(namespace)]
 
-    def _of(self, namespace: str) -> Iterator[Member]:
+    def _members_in(self, namespace: str) -> Iterator[Member]:
         listed = watched.items(self._api, f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
         pods = {pod["metadata"]["name"]: pod for pod in listed}
-        for workload in self._of_workloads(namespace):
+        for workload in self._workloads_in(namespace):
             layout = layouts.of(workload["spec"]["template"]["metadata"].get("labels", {}))
             component = layout.component
             if component not in PORTS:
                 continue
             name, replicas = workload["metadata"]["name"], _replicas(workload)
             if workload["kind"] == "StatefulSet":
-                chosen = [(f"{name}-{number}", pods.get(f"{name}-{number}")) for number in range(replicas)]
+                named_pods = [(f"{name}-{number}", pods.get(f"{name}-{number}")) for number in range(replicas)]
             else:
-                chosen = _of_deployment(name, layout, replicas, pods)
+                named_pods = _pods_of_deployment(name, layout, replicas, pods)
             sets = self._redis_sets(namespace) if component == "redis" else replicas
-            for number, (pod_name, pod) in enumerate(chosen):
+            for number, (pod_name, pod) in enumerate(named_pods):
                 instance = _instance(pod_name, layout, number % max(1, sets), pod)
                 yield Member(instance, namespace, pod, workload, layout.container)
 
     def _redis_sets(self, namespace: str) -> int:
         """Return the number of sets, one per master; further replicas are assigned to the sets in turn."""
-        masters = [w for w in self._of_workloads(namespace) if w["metadata"]["name"] == "redis-master"]
+        masters = [w for w in self._workloads_in(namespace) if w["metadata"]["name"] == "redis-master"]
         return _replicas(masters[0]) if masters else 1
 
-    def _of_workloads(self, namespace: str) -> list[Json]:
-        at, known = self._workloads
-        if time.monotonic() - at >= WORKLOADS_FRESH_S:
+    def _workloads_in(self, namespace: str) -> list[Json]:
+        read_at, known = self._workloads
+        if time.monotonic() - read_at >= WORKLOADS_FRESH_S:
             known = {one: self._read_workloads(one) for one in namespaces(self._api)}
             self._workloads = (time.monotonic(), known)
         return known[namespace]
@@ -93,7 +99,9 @@ def _replicas(workload: Json) -> int:
     return int(workload["spec"].get("replicas", 1))
 
 
-def _of_deployment(name: str, layout: Layout, replicas: int, pods: dict[str, Json]) -> list[tuple[str, Json | None]]:
+def _pods_of_deployment(
+    name: str, layout: Layout, replicas: int, pods: dict[str, Json]
+) -> list[tuple[str, Json | None]]:
     """Return its pods, except ended or terminating ones, and a placeholder name for each missing one."""
     present = sorted(
         pod_name
@@ -116,8 +124,8 @@ def _instance(name: str, layout: Layout, ordinal: int, pod: Json | None) -> Inst
 
 def _port(layout: Layout, spec: dict[str, Any]) -> int:
     """Return the usual port if the container declares it or none; otherwise the first one that it declares."""
-    boxes = [box for box in spec.get("containers", []) if box["name"] == layout.container]
-    declared = [int(port["containerPort"]) for box in boxes for port in box.get("ports", [])]
+    containers = [container for container in spec.get("containers", []) if container["name"] == layout.container]
+    declared = [int(port["containerPort"]) for container in containers for port in container.get("ports", [])]
     usual = PORTS[layout.component]
     return usual if usual in declared or not declared else declared[0]
 

@@ -1,4 +1,8 @@
-"""The suite beside the release: its objects, the rights of `chaosblink allow`, and the Job of a command."""
+"""Installs BlinkChaos's own objects next to BlinkChamber's release, and runs its commands there as Jobs.
+
+`chaosblink allow` labels the namespaces and installs accounts, roles and an agent on each node, which injects the
+faults. Commands such as `run` and `status` then run in a pod, because only pods can reach the servers.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,7 @@ NAMES = {
         "tmp": {"emptyDir": {}},
     },
 }
+"""The variables of all templates."""
 
 
 def render(template: str, **variables: Any) -> list[Json]:
@@ -76,12 +81,12 @@ def command_options(name: str) -> str:
     if names.in_pod():
         return os.environ.get("CHAOSBLINK_OPTIONS", "")
     kind = os.environ.get(TARGET, "local")
-    said = [f"--target {kind}"]
+    options = [f"--target {kind}"]
     if name != DEFAULT_NAME:
-        said.append(f"--name {name}")
+        options.append(f"--name {name}")
     if context := os.environ.get(CONTEXT):
-        said.append(f"--context {context}")
-    return " ".join(said)
+        options.append(f"--context {context}")
+    return " ".join(options)
 
 
 def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) -> None:
@@ -92,15 +97,15 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
     _, nodes = nodes_by_use(api)
     tls, certificate = agent_certificates.as_secrets()
     cluster = {"nodes": nodes, "platform_namespaces": namespaces(api), "openshift": api.is_openshift()}
-    made = render("release", image=image, certificate=certificate, **cluster)
-    objects = [*tls, *made[1:]]
+    rendered = render("release", image=image, certificate=certificate, **cluster)
+    objects = [*tls, *rendered[1:]]
     if nightly:
         objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))
     applier, daemons = Applier(api), agent_placement.daemon_set(objects)
     with all_or_nothing(api, objects, namespaces(api)):
         for namespace in namespaces(api):
             _label(api, namespace)
-        applier.apply(made[:1])  # the namespace must exist first
+        applier.apply(rendered[:1])  # the namespace must exist first
         applier.apply([each for each in objects if each is not daemons])
         drop_refused_priority(api, daemons)
         applier.apply([daemons])
@@ -110,9 +115,9 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
 
 def disallow(api: Api, progress: Progress) -> None:
     """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
-    made = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
-    made.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": in_suite("chaosblink-nightly")})
-    allowing.disallow(api, progress, made, namespaces(api))
+    objects = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
+    objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": in_suite("chaosblink-nightly")})
+    allowing.disallow(api, progress, objects, namespaces(api))
 
 
 def _label(api: Api, namespace: str) -> None:
@@ -128,9 +133,9 @@ def _label(api: Api, namespace: str) -> None:
 def drop_refused_priority(api: Api, agents: Json) -> None:
     """Remove the priority class if a dry run shows that the cluster reserves it, as GKE does."""
     spec = agent_placement.pod_spec(agents)
-    box = {"name": "agent", "image": spec["containers"][0]["image"]}
-    tried = {key: spec[key] for key in ("priorityClassName", "serviceAccountName")} | {"containers": [box]}
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "chaosblink-agent-"}, "spec": tried}
+    container = {"name": "agent", "image": spec["containers"][0]["image"]}
+    trial_spec = {key: spec[key] for key in ("priorityClassName", "serviceAccountName")} | {"containers": [container]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "chaosblink-agent-"}, "spec": trial_spec}
     try:
         api.ask("try a pod", f"{CORE}/namespaces/{names.NAMESPACE}/pods", "POST", pod, dryRun="All")
     except PlatformError as error:
@@ -156,8 +161,8 @@ class ReleaseJob(Job):
         `workers` is the number of a run's worker pods, and `beside` the Job whose node this one must share.
         """
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
-        found = values.read_deployed(api)
-        image = values.suite_image(found)
+        deployed = values.read_deployed(api)
+        image = values.suite_image(deployed)
         variables = {chart_names.NODE_DRIVER_VARIABLE: host} | ({WORKER_PODS: str(workers)} if workers else {})
         variables |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
         pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
@@ -165,5 +170,5 @@ class ReleaseJob(Job):
         if arguments[0] == "conformance":
             pod["account"] = chart_names.CONFORMANCE_ACCOUNT
             granted = render("conformance", image=image, platform_namespaces=namespaces(api))
-        Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(found)})])
+        Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(deployed)})])
         super().__init__(api, name, image, [*granted, *render("job", name=name, subject=subject.current(), **pod)])

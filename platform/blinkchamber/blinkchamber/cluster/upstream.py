@@ -1,4 +1,8 @@
-"""Third-party products (platform/upstream): pinned Helm releases that replace their stand-ins."""
+"""`deploy-umbrella.sh install --upstream`: installs the makers' own Helm charts in place of our stand-ins.
+
+platform/upstream/releases.yaml pins each release, such as Vault, ZITADEL or Mailu. A `release` here is one of its
+entries.
+"""
 
 from __future__ import annotations
 
@@ -81,13 +85,13 @@ def install(context: str, after: bool, within: int, progress: Progress) -> None:
     """Install or upgrade the products that come before or after our own release. `within` is in seconds for each."""
     api = of_context(context)
     # Compute the values of all products first, so that a missing one stops the installation at its start.
-    chosen = [(release, _whole_values(api, release)) for release in releases()]
+    chosen = [(release, _values_for_cluster(api, release)) for release in releases()]
     for release, values in chosen:
         if bool(release.get("after")) is after:
             if "definitions" in release:
-                _define(api, release["definitions"])
-            Applier(api).apply(_beside(release))
-            progress(f"{release['name']} {release['version']} {_one(api, release, values, within)}")
+                _install_definitions(api, release["definitions"])
+            Applier(api).apply(_extra_objects(release))
+            progress(f"{release['name']} {release['version']} {_install_one(api, release, values, within)}")
 
 
 def uninstall(context: str, progress: Progress, within: int = 180) -> None:
@@ -105,14 +109,14 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
             helm.Helm(context, release["namespace"], release["name"]).uninstall(within)
         except helm.HelmError as error:
             raise PlatformError(f"uninstall of {release['name']} failed: {error!s:.300}") from None
-        Applier(api).remove([each for each in _beside(release) if each["kind"] != "PersistentVolumeClaim"])
+        Applier(api).remove([each for each in _extra_objects(release) if each["kind"] != "PersistentVolumeClaim"])
         progress(f"{release['name']} removed")
 
 
-def _one(api: Api, release: Json, values: Json, within: int) -> str:
+def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
     """Install or upgrade one product, and return what was done."""
     name, chart, wait = release["name"], release["chart"], release.get("wait", True)
-    how = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={PART_OF}")
+    options = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={PART_OF}")
     client = helm.Helm(api.cluster, release["namespace"], name)
     try:
         status = client.status()
@@ -122,9 +126,9 @@ def _one(api: Api, release: Json, values: Json, within: int) -> str:
         if "shared" in release and status in ("", "deployed") and serves(api, release["shared"]):
             return "not installed: the cluster has one"
         if status:
-            client.upgrade(chart, values, within, *how, wait=wait)
+            client.upgrade(chart, values, within, *options, wait=wait)
         else:
-            client.install(chart, values, within, *how, "--create-namespace", wait=wait)
+            client.install(chart, values, within, *options, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
             f"{name} {release['version']} from {release['repository']}: {error!s:.300}{_unready(api, release)} "
@@ -138,16 +142,16 @@ def _unready(api: Api, release: Json) -> str:
         pods = api.pods(release["namespace"])
     except PlatformError:
         return ""
-    found = [why_not_ready(pod) for pod in pods if pod["status"].get("phase") != "Succeeded" and not ready(pod)]
-    return f"; not ready: {'; '.join(found)}" if found else ""
+    reasons = [why_not_ready(pod) for pod in pods if pod["status"].get("phase") != "Succeeded" and not ready(pod)]
+    return f"; not ready: {'; '.join(reasons)}" if reasons else ""
 
 
-def _beside(release: Json) -> list[Json]:
+def _extra_objects(release: Json) -> list[Json]:
     """Return the objects that belong to a release but not to its chart."""
     return list(yaml_files.load_all(text_files.read_text(UPSTREAM / release["beside"]))) if "beside" in release else []
 
 
-def _define(api: Api, address: str) -> None:
+def _install_definitions(api: Api, address: str) -> None:
     """Create the missing objects of a manifest, and wait until the API serves the kinds that it defines."""
     try:
         text = httpx.get(address, follow_redirects=True, timeout=30).raise_for_status().text
@@ -156,16 +160,16 @@ def _define(api: Api, address: str) -> None:
     wanted = [each for each in yaml_files.load_all(text) if each]
     Applier(api).apply([each for each in wanted if existing(api, each) is None])
     kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
-    require(lambda: all(_defined(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
+    require(lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
 
 
-def _defined(api: Api, definition: Json) -> bool:
+def _is_served(api: Api, definition: Json) -> bool:
     version = next(each["name"] for each in definition["versions"] if each["served"])
-    found = api.ask("list kinds", f"/apis/{definition['group']}/{version}")["resources"]
-    return any(each["kind"] == definition["names"]["kind"] for each in found)
+    resources = api.ask("list kinds", f"/apis/{definition['group']}/{version}")["resources"]
+    return any(each["kind"] == definition["names"]["kind"] for each in resources)
 
 
-def _whole_values(api: Api, release: Json) -> Json:
+def _values_for_cluster(api: Api, release: Json) -> Json:
     """Return our values for a release with those that depend on the cluster, and create the Secrets that they name."""
     values = values_of(release)
     if release["name"] == "zitadel":
@@ -177,16 +181,16 @@ def _whole_values(api: Api, release: Json) -> Json:
 
 def _share_secrets(api: Api) -> None:
     """Create the Secrets that ZITADEL's values name, unless they exist: its data is encrypted with the master key."""
-    held = api.secret("blinkchamber", chart_names.SECRETS)
+    passwords = api.secret("blinkchamber", chart_names.SECRETS)
     administrator = f"{secrets.token_urlsafe(24)}Aa1!"  # contains every kind of character that ZITADEL wants
     settings = {
-        "Database": {"Postgres": {"User": {"Password": held["zitadel-password"].decode()}}},
-        "Caches": {"Connectors": {"Redis": {"Password": held["redis-password"].decode()}}},
+        "Database": {"Postgres": {"User": {"Password": passwords["zitadel-password"].decode()}}},
+        "Caches": {"Connectors": {"Redis": {"Password": passwords["redis-password"].decode()}}},
         # The default is a known password.
         "FirstInstance": {"Org": {"Human": {"Password": administrator}}},
     }
     wanted = {
-        "zitadel-masterkey": {"masterkey": held["masterkey"]},
+        "zitadel-masterkey": {"masterkey": passwords["masterkey"]},
         "zitadel-config": {"config.yaml": json.dumps(settings).encode(), "admin-password": administrator.encode()},
     }
     for name, values in wanted.items():
@@ -203,7 +207,7 @@ def _pod_network(api: Api) -> IPv4Network:
             f"the nodes of cluster {api.cluster} do not report their pods' addresses: "
             f"write the network into {UPSTREAM / 'mailu.yaml'}, for example `subnet: 10.244.0.0/16`"
         )
-    whole = ranges[0]
-    while not all(each.subnet_of(whole) for each in ranges):
-        whole = whole.supernet()
-    return whole
+    network = ranges[0]
+    while not all(each.subnet_of(network) for each in ranges):
+        network = network.supernet()
+    return network

@@ -1,4 +1,8 @@
-"""The values of an installed release, and the ownership of fields that an upgrade may change."""
+"""Reads the values of the installed Helm release, and prepares its objects for an upgrade.
+
+Kubernetes records which manager has set each field (server-side apply). Helm refuses to change a field of another
+manager, such as `kubectl scale`, so an upgrade first takes those fields over.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +27,10 @@ from chaosblink.system import yaml_files
 def read_deployed(api: Api) -> dict[str, Any]:
     """Return the values of the deployed release, with the user's credentials; PlatformError if there is none."""
     selector = f"owner=helm,name={chart_names.RELEASE},status=deployed"
-    found = api.ask("list Helm's secrets", f"{CORE}/secrets", labelSelector=selector)["items"]
-    if not found:
+    revisions = api.ask("list Helm's secrets", f"{CORE}/secrets", labelSelector=selector)["items"]
+    if not revisions:
         raise PlatformError(f"cluster {api.cluster} has no deployed release {chart_names.RELEASE}")
-    newest = max(found, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
+    newest = max(revisions, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
     text = base64.b64decode(base64.b64decode(newest["data"]["release"]))
     release = json.loads(gzip.decompress(text))
     return merged(release["chart"].get("values") or {}, release.get("config") or {})

@@ -21,7 +21,7 @@ def volumes(api: Api) -> list[Json]:
 
 
 def settle(api: Api, chosen: Values) -> Values:
-    """Return the values with their product, and record it; PlatformError if existing volumes are the other's."""
+    """Return the values with `vault.product` set, and record it; PlatformError if existing volumes do not fit it."""
     vault = complete(chosen)["vault"]
     if not vault["enabled"]:
         return chosen

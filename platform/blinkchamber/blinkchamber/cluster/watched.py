@@ -1,4 +1,7 @@
-"""Lists of a cluster's objects that are read again only after a change: polling would load the cluster under test."""
+"""Caches lists of Kubernetes objects, and reads one again only when a watch reports a change.
+
+Polling would put load on the cluster under test.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,12 @@ class Watched:
             self._used = True
             if self._items is not None and self._watch and self._watch.is_alive():
                 return self._items
-            found = self.api.ask(self._what, self._path)
-            version = found.get("metadata", {}).get("resourceVersion")
+            answer = self.api.ask(self._what, self._path)
+            version = answer.get("metadata", {}).get("resourceVersion")
             if self._items is not None and self._may_watch and version:  # a command that looks once needs no watch
                 self._watch = threading.Thread(target=self._until_changed, args=(version,), daemon=True)
                 self._watch.start()
-            self._items = list(found["items"])
+            self._items = list(answer["items"])
             return self._items
 
     def _until_changed(self, version: str) -> None:
@@ -46,11 +49,11 @@ class Watched:
             self._may_watch = False
 
 
-_kept: dict[tuple[str, str, str], Watched] = {}
+_lists: dict[tuple[str, str, str], Watched] = {}
 
 
 def items(api: Api, what: str, path: str) -> list[Json]:
     """Return a list that the whole process shares. Every probe opens the platform anew, also during a failover."""
-    watched = _kept.setdefault((api.cluster, api.configuration.host, path), Watched(api, what, path))
+    watched = _lists.setdefault((api.cluster, api.configuration.host, path), Watched(api, what, path))
     watched.api = api  # the connections of an earlier client may be dead
     return watched.items()

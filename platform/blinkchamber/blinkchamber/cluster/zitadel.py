@@ -46,18 +46,19 @@ def keep_admin_token(api: Api) -> None:
     """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
     for pod in filter(listing.ready, api.pods(ADMINISTRATOR[0])):
         if pod["metadata"].get("labels", {}).get(COMPONENT) == "identity":
-            place = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
-            if token := output_of(api, place, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
+            container = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
+            if token := output_of(api, container, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
                 generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
 
 
 def _order(api: Api, values: Json) -> Json:
-    held = api.secret(NAMESPACE, chart_names.SECRETS)
+    """Return the request for the set-up program."""
+    passwords = api.secret(NAMESPACE, chart_names.SECRETS)
     token = (generated.held_secret(api, *ADMINISTRATOR) or {}).get("pat")
     if not token:
         raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
     edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
-    order = zitadel_clients.order(values, lambda name: held[name].decode().strip(), token.decode().strip())
+    order = zitadel_clients.order(values, lambda name: passwords[name].decode().strip(), token.decode().strip())
     return order | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
 
 
@@ -76,10 +77,10 @@ def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
 
 
 def _hand_out(api: Api, secret: dict[str, str]) -> None:
-    """Replace the installer's first values in the Secrets of all namespaces that have them."""
+    """Write ZITADEL's generated ids and secrets over the installer's placeholders, in every namespace."""
     files = zitadel_clients.files(secret)
-    for namespace, held in generated.HOLDERS.items():
-        if wanted := {name: text.encode() for name, text in files.items() if name in held}:
+    for namespace, names in generated.HOLDERS.items():
+        if wanted := {name: text.encode() for name, text in files.items() if name in names}:
             generated.put_secret(api, namespace, chart_names.SECRETS, wanted)
 
 

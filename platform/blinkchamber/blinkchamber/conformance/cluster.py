@@ -1,4 +1,8 @@
-"""Access to a cluster for conformance tests: its API as any account, and kubectl with the user's own rights."""
+"""Gives the tests in suites/ access to the cluster of a running BlinkChamber.
+
+Conformance tests read its objects through the API, also as other accounts. The tests of the owner's procedures run
+kubectl with the user's own rights, and record each command with its time.
+"""
 
 from __future__ import annotations
 
@@ -59,11 +63,11 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
     PlatformError if a list is refused.
     """
     version, _, kind = path.partition(":")
-    found: list[Json] = []
+    objects: list[Json] = []
     for namespace in namespaces or of(target).namespaces:
         what = f"list {kind} in namespace {namespace}"
-        found += of(target).api.ask(what, f"/{version}/namespaces/{namespace}/{kind}")["items"]
-    return found
+        objects += of(target).api.ask(what, f"/{version}/namespaces/{namespace}/{kind}")["items"]
+    return objects
 
 
 def pods(target: Target) -> list[Json]:
@@ -75,10 +79,10 @@ def pods(target: Target) -> list[Json]:
 
 def serving(target: Target) -> list[Json]:
     """Return the running pods of servers, without those of Jobs."""
-    return [pod for pod in pods(target) if pod["status"].get("phase") == "Running" and _lasting(pod)]
+    return [pod for pod in pods(target) if pod["status"].get("phase") == "Running" and _is_of_server(pod)]
 
 
-def _lasting(pod: Json) -> bool:
+def _is_of_server(pod: Json) -> bool:
     owners = {owner["kind"] for owner in pod["metadata"].get("ownerReferences", [])}
     return bool(owners & {"StatefulSet", "ReplicaSet"})
 
@@ -97,7 +101,7 @@ BUDGETS = "apis/policy/v1:poddisruptionbudgets"
 
 
 def budgets(target: Target, component: str) -> list[Json]:
-    """Return a component's budgets: one, or for Redis one per set."""
+    """Return a component's PodDisruptionBudgets: one, or for Redis one per set."""
     found = [
         one for one in listed(target, BUDGETS) if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component
     ]
@@ -108,8 +112,8 @@ def budgets(target: Target, component: str) -> list[Json]:
 def covered(target: Target, budget: Json) -> list[Json]:
     """Return the pods that a budget selects."""
     wanted = budget["spec"]["selector"]["matchLabels"].items()
-    inside = [pod for pod in serving(target) if wanted <= pod["metadata"]["labels"].items()]
-    return [pod for pod in inside if pod["metadata"]["namespace"] == budget["metadata"]["namespace"]]
+    matching = [pod for pod in serving(target) if wanted <= pod["metadata"]["labels"].items()]
+    return [pod for pod in matching if pod["metadata"]["namespace"] == budget["metadata"]["namespace"]]
 
 
 KUBECTL_WITHIN_S = 120.0
@@ -159,8 +163,8 @@ class Kubectl:
         """Run a command and return its standard output; PlatformError if it fails."""
         done = self.tried(*arguments, stdin=stdin, within=within)
         if done.code:
-            said = " ".join(done.stderr.split())[-300:]
-            raise PlatformError(f"kubectl {shlex.join(arguments)} ended with {done.code}: {said}")
+            errors = " ".join(done.stderr.split())[-300:]
+            raise PlatformError(f"kubectl {shlex.join(arguments)} ended with {done.code}: {errors}")
         return done.stdout
 
     def typed(self, *arguments: str, prompt: str, answer: str, within: float = KUBECTL_WITHIN_S) -> None:
@@ -168,7 +172,7 @@ class Kubectl:
 
         PlatformError if it fails, or does not prompt or end within `within` seconds.
         """
-        began, told = time.monotonic(), f"kubectl {shlex.join(arguments)}"
+        began, shown = time.monotonic(), f"kubectl {shlex.join(arguments)}"
         command = [f"--context={self.context}", *arguments]
         terminal = pexpect.spawn(program(), command, timeout=within, encoding="utf-8", codec_errors="replace")
         try:
@@ -176,15 +180,15 @@ class Kubectl:
             terminal.send(f"{answer}\r")
             terminal.expect_exact(pexpect.EOF)
         except (pexpect.EOF, pexpect.TIMEOUT):
-            raise PlatformError(f"{told} did not ask for input, or did not end") from None
+            raise PlatformError(f"{shown} did not ask for input, or did not end") from None
         finally:
             terminal.close(force=True)
-            self.done.append((told, time.monotonic() - began))
-        said = " ".join(terminal.before.split())
-        if answer in said:
-            raise PlatformError(f"{told} showed what was typed")
+            self.done.append((shown, time.monotonic() - began))
+        output = " ".join(terminal.before.split())
+        if answer in output:
+            raise PlatformError(f"{shown} showed what was typed")
         if terminal.exitstatus:
-            raise PlatformError(f"{told} ended with {terminal.exitstatus}: {said[-300:]}")
+            raise PlatformError(f"{shown} ended with {terminal.exitstatus}: {output[-300:]}")
 
     def inside(self, where: Where, *command: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
         """Run a command in a pod with `kubectl exec`, and pass standard input if there is any."""

@@ -1,4 +1,8 @@
-"""Inspects instances: runs short commands in them and finds secrets where they must not be."""
+"""Helps the tests in suites/ to look into a running BlinkChamber, and to find secrets where they must not be.
+
+It runs short commands in instances, reads their processes' environments, and lists every form of the platform's
+secrets to search for. It also skips tests that do not apply to this platform.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +32,10 @@ def does_not_apply(why: str) -> NoReturn:
 
 def deployed(target: Target, component: str) -> list[Instance]:
     """Return a component's instances; skip the test if there is none, because a loop over nothing checks nothing."""
-    found = target.instances(component)
-    if not found:
+    instances = target.instances(component)
+    if not instances:
         does_not_apply(f"{component} is not deployed")
-    return found
+    return instances
 
 
 def inside(target: Target, instance: Instance, command: list[str]) -> str:
@@ -54,7 +58,8 @@ def inside(target: Target, instance: Instance, command: list[str]) -> str:
 
 
 TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
-HANDED = (
+# The scripts of an inspection. They separate their three sections with the byte 2, and processes with the byte 1.
+LIST_SECRETS = (
     f'[ ! -e "$SECRETS" ] || ls "$SECRETS" || exit; printf "\\002"; [ ! -e {TOKEN} ] || echo token; printf "\\002";'
 )
 # Only a process's owner may read its environment, and the command runs as the server's user.
@@ -62,12 +67,14 @@ ENVIRONMENTS = ' for p in /proc/[0-9]*; do printf "\\001%s\\0" "$p"; cat "$p/env
 
 
 class Inspection(NamedTuple):
-    """Environments by pid and program name, names of the files in `$SECRETS`, and whether there is a Kubernetes
-    token."""
+    """What can be seen inside an instance."""
 
     environments: dict[str, bytes]
+    """The environment of each process, by its pid and program name."""
     handed: frozenset[str]
+    """The names of the files in `$SECRETS`."""
     token: bool
+    """Whether it has the token of a Kubernetes service account."""
 
 
 def inspect(target: Any, instance: Instance) -> Inspection:
@@ -75,10 +82,10 @@ def inspect(target: Any, instance: Instance) -> Inspection:
 
     Short-lived processes may end before they are read. RuntimeError if no environment could be read.
     """
-    found = _inspected(target, instance)
-    if not found.environments:
+    inspection = _inspected(target, instance)
+    if not inspection.environments:
         raise RuntimeError(f"{instance.name}: the environment of no process could be read")
-    return found
+    return inspection
 
 
 def has_token(target: Any, instance: Instance) -> bool:
@@ -92,16 +99,16 @@ def has_token(target: Any, instance: Instance) -> bool:
 @functools.cache
 def _inspected(target: Any, instance: Instance) -> Inspection:
     local = target.kind == "local"
-    script = HANDED if local else HANDED + ENVIRONMENTS
-    handed, token, told = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
+    script = LIST_SECRETS if local else LIST_SECRETS + ENVIRONMENTS
+    handed, token, dump = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
     if local:
-        found = dict(filter(None, map(_environment, target.processes(instance))))
+        environments = dict(filter(None, map(_environment, target.processes(instance))))
     else:
-        parts = [text.partition("\0") for text in told.split("\1")]
-        found = {process: environment.encode() for process, _, environment in parts if environment}
-        if "/proc/1" not in found:  # the server; all others may belong to this inspection
-            found = {}
-    return Inspection(found, frozenset(handed.split()), bool(token))
+        parts = [text.partition("\0") for text in dump.split("\1")]
+        environments = {process: environment.encode() for process, _, environment in parts if environment}
+        if "/proc/1" not in environments:  # the server; all others may belong to this inspection
+            environments = {}
+    return Inspection(environments, frozenset(handed.split()), bool(token))
 
 
 def each(components: Iterable[str]) -> list[Any]:
@@ -126,12 +133,12 @@ def writings(target: Target) -> dict[bytes, str]:
 
     OSError or PlatformError if they cannot be read.
     """
-    return _written(held(target))
+    return _forms_of(held(target))
 
 
 def writings_at_hand(target: Target) -> dict[bytes, str]:
-    """Return the same for the secrets that this process has as files; without more rights, a run has no others."""
-    return _written(_files_beside(target.secret_file(ANY_SECRET)))
+    """Return `writings` of only those secrets that this process has as files; in a cluster, a run has no others."""
+    return _forms_of(_files_beside(target.secret_file(ANY_SECRET)))
 
 
 def held(target: Target) -> dict[str, bytes]:
@@ -145,7 +152,7 @@ def _files_beside(one: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in sorted(one.parent.iterdir()) if path.is_file()}
 
 
-def _written(files: dict[str, bytes]) -> dict[bytes, str]:
+def _forms_of(files: dict[str, bytes]) -> dict[bytes, str]:
     return {text: name for name, secret in _secrets(files) for text in ways_to_write(secret)}
 
 

@@ -1,4 +1,7 @@
-"""Vault for conformance tests: clients with each role, or a fresh Vault alone in its own namespace."""
+"""Vault for the tests in suites/: clients of the live one with each role, and a fresh one to try procedures on.
+
+The fresh Vault is one pod of the chart in a temporary namespace, where a test can initialise, unseal and restore it.
+"""
 
 from __future__ import annotations
 
@@ -105,14 +108,14 @@ def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
 def _objects(api: Api, namespace: str, settings: dict[str, Any], unseals_itself: bool) -> list[Json]:
     """Return the objects to create. The namespace comes first, because deleting it deletes the others."""
     server, files = _rendered(settings, unseals_itself)
-    made: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
+    objects: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
     for name, keys in ((chart_names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
-        held = api.secret("blinkchamber", name)
-        data = {key: base64.b64encode(held[key]).decode() for key in keys}
-        made.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
-    made.append({**files, "metadata": _named(files["metadata"]["name"], namespace)})
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": _named("vault-0", namespace), "spec": _alone(server)}
-    return [*made, pod]
+        values = api.secret("blinkchamber", name)
+        data = {key: base64.b64encode(values[key]).decode() for key in keys}
+        objects.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
+    objects.append({**files, "metadata": _named(files["metadata"]["name"], namespace)})
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": _named("vault-0", namespace), "spec": _standalone_pod(server)}
+    return [*objects, pod]
 
 
 def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Json]:
@@ -123,18 +126,18 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
 
 
-def _alone(server: Json) -> Json:
+def _standalone_pod(server: Json) -> Json:
     """Return the pod's specification without peers, service account and placement rules."""
     spec: Json = copy.deepcopy(server["spec"]["template"]["spec"])
-    for tie in ("affinity", "topologySpreadConstraints", "serviceAccountName"):
-        spec.pop(tie, None)
+    for key in ("affinity", "topologySpreadConstraints", "serviceAccountName"):
+        spec.pop(key, None)
     spec["automountServiceAccountToken"] = False
     spec["volumes"].append({"name": "data", "emptyDir": {}})
-    (box,) = spec["containers"]
-    told = {"PEERS": "vault-0=$(ADDRESS)", "VAULT_ADDR": "https://$(ADDRESS):8200", "VAULT_TLS_SERVER_NAME": HOST}
+    (container,) = spec["containers"]
+    overrides = {"PEERS": "vault-0=$(ADDRESS)", "VAULT_ADDR": "https://$(ADDRESS):8200", "VAULT_TLS_SERVER_NAME": HOST}
     # append them: the list's first two variables define ADDRESS, which must come before its use
-    box["env"] = [one for one in box["env"] if one["name"] not in told]
-    box["env"] += [{"name": name, "value": value} for name, value in told.items()]
+    container["env"] = [one for one in container["env"] if one["name"] not in overrides]
+    container["env"] += [{"name": name, "value": value} for name, value in overrides.items()]
     return spec
 
 

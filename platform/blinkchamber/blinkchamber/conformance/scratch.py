@@ -1,5 +1,7 @@
-"""Scratch servers with the platform's programs and start scripts, to try the owner's procedures without touching the
-platform. Each has its own loopback address and ends with the test."""
+"""Starts temporary OpenBao servers, on which the tests in suites/ try procedures without touching the platform.
+
+They use the platform's program and start script. Each has its own loopback address, and ends with the test.
+"""
 
 from __future__ import annotations
 
@@ -188,26 +190,26 @@ class Vaults:
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._authority = folder, Authority("scratch")
-        self._made: list[ScratchVault] = []
+        self._servers: list[ScratchVault] = []
 
     def make(self, name: str, seal_key: bytes | None = None) -> ScratchVault:
         """Create a server without starting it; the default is a random seal key."""
-        made = ScratchVault(self._folder, self._authority, name, address(), seal_key or secrets.token_bytes(32))
-        self._made.append(made)
-        return made
+        server = ScratchVault(self._folder, self._authority, name, address(), seal_key or secrets.token_bytes(32))
+        self._servers.append(server)
+        return server
 
     def stop(self) -> None:
         """Stop all servers."""
-        for made in self._made:
-            made.stop()
+        for server in self._servers:
+            server.stop()
 
 
 @contextmanager
 def vaults() -> Iterator[Vaults]:
     """Yield a factory for scratch OpenBao servers, and remove them and their folder at the end."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-scratch-") as folder:
-        made = Vaults(Path(folder))
+        factory = Vaults(Path(folder))
         try:
-            yield made
+            yield factory
         finally:
-            made.stop()
+            factory.stop()

@@ -1,6 +1,7 @@
-"""Writes thousands of events as ZITADEL does, and kills servers while the relay and a consumer deliver them.
+"""`chaosblink soak` for events: writes thousands of them as ZITADEL does, and kills servers during their delivery.
 
-Events are written all the time; each kill waits until the platform is redundant again.
+The event relay and its consumer must deliver each one once and in order. Events are written all the time; each kill
+waits until the platform is redundant again.
 """
 
 from __future__ import annotations
@@ -36,22 +37,24 @@ KILLS = (
     "redis/master@1",
     "eventrelay/consumer",
 )
+"""The victims of one series of kills."""
 BATCH = 100
+"""Events in one transaction."""
 KILL_TAKES_S = 12.0
 """Approximate seconds between two kills; the events are spread over this time."""
-WHOLE_WITHIN_S = 90.0
+REDUNDANT_WITHIN_S = 90.0
 DELIVERED_WITHIN_S = 180.0
-KINDS = ("session.terminated", "user.human.added", "session.token.set")
-"""One type of each class; the table of the relay maps them to the high, normal and low list."""
+EVENT_TYPES = ("session.terminated", "user.human.added", "session.token.set")
+"""One type of event for each of the relay's lists: high, normal and low."""
 
 # All events of a transaction carry one clock reading, as ZITADEL's do. A batch that is repeated after a lost answer
 # does not change the stored one.
 WRITE = b"""
 WITH clock AS MATERIALIZED (SELECT clock_timestamp() AS at)
 INSERT INTO eventstore.events2
-SELECT 'soak', 'soak', told.id, told.kind, 1, 1, clock.at, '{}', 'chaosblink', 'soak', extract(epoch FROM clock.at),
-       told.place
-FROM clock, unnest(%s::text[], %s::text[]) WITH ORDINALITY AS told (id, kind, place)
+SELECT 'soak', 'soak', given.id, given.kind, 1, 1, clock.at, '{}', 'chaosblink', 'soak', extract(epoch FROM clock.at),
+       given.place
+FROM clock, unnest(%s::text[], %s::text[]) WITH ORDINALITY AS given (id, kind, place)
 ON CONFLICT DO NOTHING
 """
 
@@ -83,7 +86,7 @@ class Writer(threading.Thread):
         began, connection = time.monotonic(), None
         while not (self.finished or self.stopping.is_set()):
             numbers = range(self.written, min(self.written + BATCH, self._events))
-            batch = [f"{self._run}-{n}" for n in numbers], [KINDS[n % len(KINDS)] for n in numbers]
+            batch = [f"{self._run}-{n}" for n in numbers], [EVENT_TYPES[n % len(EVENT_TYPES)] for n in numbers]
             try:
                 connection = connection or psycopg.connect(**self._options, autocommit=True, prepare_threshold=None)
                 connection.execute(WRITE, batch)
@@ -113,7 +116,7 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
         try:
             for killed in kill_in_turn(target, kills, "eventrelay", seed, lambda: writer.finished):
                 progress(f"{killed}, {writer.written} events written")
-            until(lambda: writer.finished, WHOLE_WITHIN_S, f"{events} events are written", every=0.5)
+            until(lambda: writer.finished, REDUNDANT_WITHIN_S, f"{events} events are written", every=0.5)
             progress(f"{writer.written} events written; waiting for the last to be delivered")
             consumer = PostgresqlRoute(*target.endpoint("postgresql"), str(target.secret_file("chaos-password")))
             reads = read_both_sides(store, consumer, DELIVERED_WITHIN_S)
@@ -134,16 +137,16 @@ def kill_in_turn(
     for number, victim in enumerate(itertools.cycle(kills)):
         if finished() and number >= len(kills):
             return
-        effect = inject(target, "kill", victim, ttl=WHOLE_WITHIN_S, seed=seed + number)
-        took = _whole_again(target, victim.partition("/")[0], served)
+        effect = inject(target, "kill", victim, ttl=REDUNDANT_WITHIN_S, seed=seed + number)
+        took = _wait_until_redundant(target, victim.partition("/")[0], served)
         rollback(target)
         hit = ", ".join(each.instance for each in effect.victims)
         yield f"{victim} ({hit}) killed, redundant after {took:.1f} s"
 
 
-def _whole_again(target: Target, *names: str) -> float:
+def _wait_until_redundant(target: Target, *names: str) -> float:
     """Return the seconds until these components are redundant; Timeout after 90 s."""
     began, due = time.monotonic(), [components.of(target, name) for name in dict.fromkeys(names)]
     what = f"{' and '.join(each.name for each in due)} redundant"
-    until(lambda: all(each.redundant().ok for each in due), WHOLE_WITHIN_S, what, every=0.3)
+    until(lambda: all(each.redundant().ok for each in due), REDUNDANT_WITHIN_S, what, every=0.3)
     return time.monotonic() - began

@@ -1,4 +1,7 @@
-"""Sends thousands of mails or films during a series of kills, with the clients of a round, and reads back each one."""
+"""`chaosblink soak` for mails and films: sends thousands of them during a series of kills, and reads each one back.
+
+It uses the same clients and final reads as a round of an experiment.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,8 @@ from chaosblink.waiting import until
 LEADERS = ("postgresql/primary", "redis/master@1")
 SENT_WITHIN_S = 600.0
 """Seconds to send the rest after the last kill: at most as much as was sent before, at the pace of a busy machine."""
-THERE_WITHIN_S = 180.0
+ARRIVED_WITHIN_S = 180.0
+"""Seconds for the last mails to be delivered, or the last films to be converted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,5 +88,5 @@ def soak_clients(
             rollback(target)
         clients.stop()
         progress("reading all of them back")
-        reads = read_all(replace(spec, final_read_deadline_s=THERE_WITHIN_S))
+        reads = read_all(replace(spec, final_read_deadline_s=ARRIVED_WITHIN_S))
     return Sent(read_operations(folder / "history.jsonl"), reads)

@@ -1,4 +1,7 @@
-"""Handles a platform in a cluster from outside: brings it up and down, and runs the suites beside it."""
+"""Controls a BlinkChamber in a cluster from the user's machine: brings it up and down, and runs commands there.
+
+Only kind clusters are created and removed. A command runs as a Job in the cluster, and its results are downloaded.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ def selected_cluster(name: str) -> Cluster | None:
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The cluster of a platform; `kind` is `kind`, which is made and removed here, or `kubernetes`."""
+    """The cluster of the platform `name`; `kind` is the value of --target, `kind` or `kubernetes`."""
 
     name: str
     kind: str
@@ -67,8 +70,8 @@ class Cluster:
             overrides = self._create(overrides, progress)
         _deploy(connect(self.name), command_options(self.name), overrides, progress)
         if self.carry_out(["status", "--within", str(REDUNDANT_WITHIN_S)]):
-            left = "`chaosblink status --target kind`"
-            raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {left}")
+            hint = "`chaosblink status --target kind`"
+            raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {hint}")
 
     def _create(self, overrides: tuple[str, ...], progress: Progress) -> tuple[str, ...]:
         """Create the cluster with its images, and return the values that fit them; PlatformError if it exists."""
@@ -83,14 +86,14 @@ class Cluster:
                         f"--target kind --name {self.name}`, or choose another name: `export CHAOSBLINK_PLATFORM=NAME`"
                     )
                 creator.record(self.state)
-                chosen = images.variables(context_of(self.name), overrides, progress)
+                variables = images.variables(context_of(self.name), overrides, progress)
                 # the cluster's own pods start meanwhile
-                _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
+                run_script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **variables)
         except filelock.Timeout:
             raise PlatformError(f"another command is creating cluster {self.name}: wait until it has ended") from None
         progress(f"cluster kind-{self.name} is there")
-        _script("../platform/images/build.sh", "--name", self.name, **chosen)
-        return (*overrides, f"vault.product={'vault' if chosen['HASHICORP_VAULT'] else 'openbao'}")
+        run_script("../platform/images/build.sh", "--name", self.name, **variables)
+        return (*overrides, f"vault.product={'vault' if variables['HASHICORP_VAULT'] else 'openbao'}")
 
     def down(self) -> None:
         """Remove the kind cluster, and this machine's files about it; PlatformError if another program made it."""
@@ -100,9 +103,9 @@ class Cluster:
                 f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
             )
         self._refuse_foreign("shadowed")
-        _script("delete-kind-cluster.sh", "--name", self.name)
-        for kept in (self.state, state_root() / state_name(self.name)):
-            shutil.rmtree(kept, ignore_errors=True)
+        run_script("delete-kind-cluster.sh", "--name", self.name)
+        for folder in (self.state, state_root() / state_name(self.name)):
+            shutil.rmtree(folder, ignore_errors=True)
 
     def remove_if_unreachable(self, progress: Progress) -> None:
         """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
@@ -201,7 +204,7 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
     """Install release and agents at the same time, as neither needs the other."""
     from blinkchamber.chart.chart_names import kind_images_file
     from blinkchamber.cluster.release import Release
-    from blinkchamber.cluster.release import values as chosen
+    from blinkchamber.cluster.release import values as release_values
 
     release = Release(api.cluster, progress)
     if release.helm_status() == "deployed":
@@ -210,16 +213,19 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
             progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
         allow(api, values.suite_image(values.read_deployed(api)), options, "", progress)
         return
-    wanted = chosen(api.cluster, overrides, kind_images_file(api.cluster))
+    wanted = release_values(api.cluster, overrides, kind_images_file(api.cluster))
     release.prepare(wanted)
-    with ThreadPoolExecutor(max_workers=1) as beside:
-        agents = beside.submit(allow, api, values.suite_image(wanted), options, "", progress)
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        agents = pool.submit(allow, api, values.suite_image(wanted), options, "", progress)
         release.install(wanted)
         agents.result()
 
 
 def kind_cluster_owner(name: str, *accepted: str) -> str:
-    """Return `ours` or `none` for a kind cluster's name, or an `accepted` answer of whose.sh; else PlatformError."""
+    """Return `ours` if BlinkChaos has created the kind cluster of this name, or `none` if there is no such cluster.
+
+    PlatformError for any other answer of whose.sh that is not `accepted`.
+    """
     command = [str(SCRIPTS / "../platform/kind/whose.sh"), name]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
     if done.returncode and done.stdout.strip() not in accepted:
@@ -227,7 +233,7 @@ def kind_cluster_owner(name: str, *accepted: str) -> str:
     return done.stdout.strip()
 
 
-def _script(path: str, *arguments: str, **variables: str) -> None:
-    """Run a script; PlatformError if it fails (the script has printed why)."""
+def run_script(path: str, *arguments: str, **variables: str) -> None:
+    """Run a script, whose path starts at scripts/; PlatformError if it fails (the script has printed why)."""
     if code := run_to_end([str(SCRIPTS / path), *arguments], {**os.environ, **variables}):
         raise PlatformError(f"{path.rsplit('/', 1)[-1]} {' '.join(arguments)} ended with {code}")

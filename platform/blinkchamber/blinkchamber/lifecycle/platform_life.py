@@ -102,11 +102,11 @@ def _remove(name: str, progress: Callable[[str], None]) -> None:
 
 
 def _until_redundant(target: Target, component: str) -> None:
-    answer = components.of(target, component)
+    servers = components.of(target, component)
     try:
-        until(lambda: answer.whole().ok, REDUNDANT_WITHIN, f"{component} is redundant", every=0.3)
+        until(lambda: servers.whole().ok, REDUNDANT_WITHIN, f"{component} is redundant", every=0.3)
     except Timeout:
-        why = answer.whole().why
+        why = servers.whole().why
         instance = target.instances(component)[-1]
         tail = "\n".join(target.log(instance).splitlines()[-15:])
         message = f"{component} did not become redundant within {REDUNDANT_WITHIN:g} s: {why}"

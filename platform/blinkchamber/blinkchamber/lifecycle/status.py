@@ -21,16 +21,17 @@ from chaosblink.waiting import Timeout, until
 def survey(
     target: Target, within: float = 0, progress: Callable[[str], None] = lambda _: None
 ) -> tuple[list[dict[str, Any]], dict[str, str]]:
-    """Return a row per instance (name, component, address, port, role, healthy, pid, up_s), and what components lack.
+    """Return a row for each instance, and the gaps: why each component that is not redundant is not.
 
-    Wait up to `within` seconds for components that are not redundant, and tell `progress` the reason.
+    A row has name, component, address, port, role, healthy, pid and up_s, as `status --json` prints them. Wait up to
+    `within` seconds for the gaps to close, and tell `progress` the reasons meanwhile.
     """
     deadline = time.monotonic() + within
     rows, gaps = _survey_once(target)
-    while gaps and (left := deadline - time.monotonic()) > 0:
+    while gaps and (remaining_s := deadline - time.monotonic()) > 0:
         for component in gaps:
             with contextlib.suppress(Timeout):  # the survey says what is missing
-                _until(components.of(target, component), left, progress)
+                _wait_for_redundancy(components.of(target, component), remaining_s, progress)
         # Another component may have lost something during the wait.
         rows, gaps = _survey_once(target)
     return rows, gaps
@@ -41,19 +42,19 @@ def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
     with ThreadPoolExecutor(len(instances)) as pool:
         rows = list(pool.map(lambda instance: _row(target, instance), instances))
         answers = list(pool.map(lambda component: components.of(target, component).whole(), ALL))
-    gaps = {c: a.why for c, a in zip(ALL, answers, strict=True) if not a.ok}
+    gaps = {name: answer.why for name, answer in zip(ALL, answers, strict=True) if not answer.ok}
     return rows, gaps
 
 
-def _until(component: components.Server, within: float, progress: Callable[[str], None]) -> None:
-    said = ""
+def _wait_for_redundancy(component: components.Server, within: float, progress: Callable[[str], None]) -> None:
+    last_reason = ""
 
     def redundant() -> bool:
-        nonlocal said
+        nonlocal last_reason
         answer = component.whole()
-        if not answer.ok and answer.why != said:
-            said = answer.why
-            progress(f"waiting for {component.name}: {said}")
+        if not answer.ok and answer.why != last_reason:
+            last_reason = answer.why
+            progress(f"waiting for {component.name}: {last_reason}")
         return answer.ok
 
     until(redundant, within, f"{component.name} is redundant", every=1.0)
@@ -61,7 +62,7 @@ def _until(component: components.Server, within: float, progress: Callable[[str]
 
 def _row(target: Target, instance: Instance) -> dict[str, Any]:
     component = components.of(target, instance.component)
-    life = target.lifetime(instance)
+    process = target.lifetime(instance)
     return {
         "name": instance.name,
         "component": instance.component,
@@ -69,8 +70,8 @@ def _row(target: Target, instance: Instance) -> dict[str, Any]:
         "port": instance.port,
         "role": component.role(instance),
         "healthy": component.healthy(instance),
-        "pid": (life.pid or None) if life else None,
-        "up_s": round(time.time() - life.started, 1) if life else None,
+        "pid": (process.pid or None) if process else None,
+        "up_s": round(time.time() - process.started, 1) if process else None,
     }
 
 

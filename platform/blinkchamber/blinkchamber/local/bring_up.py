@@ -1,4 +1,8 @@
-"""Brings up a local platform, in the order of its servers' dependencies, and removes it again."""
+"""Brings up a local platform, in the order of its servers' dependencies, and removes it again.
+
+Each platform has a state folder with its secrets, logs, start scripts and one folder for each instance. supervisord
+runs the servers, each in a network namespace or on a loopback address.
+"""
 
 from __future__ import annotations
 
@@ -69,14 +73,14 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
     namespaces = preflight.check(network_kind, name, values)
-    identity, vault = zitadel.program(values, namespaces, progress), vault_program.chosen(values, progress)
-    values = laid_over(values, {"vault": {"product": "vault" if vault else "openbao"}})
+    zitadel_binary, vault_binary = zitadel.program(values, namespaces, progress), vault_program.chosen(values, progress)
+    values = laid_over(values, {"vault": {"product": "vault" if vault_binary else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)
         try:
-            _prepare(layout, state, vault)
-            if identity:
-                _lay_out(identity, state / "bin" / "zitadel")
+            _prepare(layout, state, vault_binary)
+            if zitadel_binary:
+                _install_program(zitadel_binary, state / "bin" / "zitadel")
             _unpack(layout, state, progress)
             progress(f"{len(layout.instances())} instances, addresses {layout.prefix}.0/24")
             configure(layout, state)
@@ -153,6 +157,7 @@ def _free_prefix(root: Path, namespaces: bool) -> str:
 
 
 def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
+    """Create the network, the secrets, the CA and every instance's files. `vault` is None for OpenBao."""
     if layout.namespaces:
         network.create(layout)
     needed = {name for each in layout.instances() for name in layout.secrets(each)}
@@ -167,29 +172,29 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
         (state / folder).mkdir(mode=0o700)
     for component in COMPONENTS:
         kms = ("kms",) if vault and component in ("vault", "backup") else ()
-        _copy(state / "files" / component, "tls", *kms, component)
+        _copy_chart_files(state / "files" / component, "tls", *kms, component)
     (state / "bin").mkdir()
     if vault:
-        _lay_out(vault, state / "bin" / "vault")
+        _install_program(vault, state / "bin" / "vault")
     else:
-        _lay_out(preflight.bao().resolve(), state / "bin" / "bao")
+        _install_program(preflight.bao().resolve(), state / "bin" / "bao")
         (state / "bin" / "vault").symlink_to("bao")  # the owner's commands say `vault`
     for instance in layout.instances():
-        _furnish(layout, state, instance, authority)
+        _fill_instance_folder(layout, state, instance, authority)
 
 
-def _lay_out(program: Path, place: Path) -> None:
+def _install_program(program: Path, destination: Path) -> None:
     """Put the program where every server finds it, as a copy if other users may not run it where it is."""
-    everybody = all(path.stat().st_mode & 0o001 for path in (program, *program.parents))
-    if os.geteuid() or everybody:
-        place.symlink_to(program)
+    is_public = all(path.stat().st_mode & 0o001 for path in (program, *program.parents))
+    if os.geteuid() or is_public:
+        destination.symlink_to(program)
     else:
-        shutil.copy(program, place)
-        place.chmod(0o755)
+        shutil.copy(program, destination)
+        destination.chmod(0o755)
 
 
 def _unpack(layout: Layout, state: Path, progress: Progress) -> None:
-    """Unpack packages that are not installed for `enter`; without namespaces, leave their servers out."""
+    """Unpack the Debian packages that some servers need but that are not installed, and name the servers left out."""
     if layout.left_out:
         lacking = "Debian 12" if layout.namespaces else "namespaces, which only root can make, and Debian 12"
         progress(f"not run: {', '.join(layout.left_out)}; they need {lacking}")
@@ -197,17 +202,17 @@ def _unpack(layout: Layout, state: Path, progress: Progress) -> None:
         (state / "packages").symlink_to(unpacked.provide(used, state_root(), progress))
 
 
-def _copy(place: Path, *folders: str) -> None:
+def _copy_chart_files(destination: Path, *folders: str) -> None:
     """Copy a component's files with the modes that the chart gives them, not those of the checkout."""
-    place.mkdir(parents=True)
-    found = [file for folder in folders for file in (CHART / "files" / folder).iterdir()]
-    for file in filter(Path.is_file, found):  # pip compiles Python files into a folder beside them
-        copy = place / file.name
+    destination.mkdir(parents=True)
+    files = [file for folder in folders for file in (CHART / "files" / folder).iterdir()]
+    for file in filter(Path.is_file, files):  # pip compiles Python files into a folder beside them
+        copy = destination / file.name
         copy.write_bytes(file.read_bytes())
         copy.chmod(0o755 if file.suffix in (".sh", ".pl", "") else 0o644)
 
 
-def _furnish(layout: Layout, state: Path, instance: Instance, authority: Authority) -> None:
+def _fill_instance_folder(layout: Layout, state: Path, instance: Instance, authority: Authority) -> None:
     """Fill an instance's folder: data, secrets, certificates and, for a client of the edge, its hosts file."""
     home = state / "instances" / instance.name
     (home / "data").mkdir(mode=0o700, parents=True)
@@ -219,10 +224,10 @@ def _furnish(layout: Layout, state: Path, instance: Instance, authority: Authori
         (home / "tls" / "ca.crt").write_bytes(authority.certificate())
     if layout.uses_edge(instance.component):
         (home / "hosts").write_text(hosts(layout, instance))
-    _give(home, run_as(instance))
+    _chown_tree(home, run_as(instance))
 
 
-def _give(home: Path, user: str) -> None:
+def _chown_tree(home: Path, user: str) -> None:
     for path in (home, *home.rglob("*")) if user else ():
         shutil.chown(path, user)
 
@@ -290,10 +295,10 @@ def set_up_vault(target: LocalTarget) -> None:
     if done.returncode:
         raise NotComeUp("vault set-up failed", "vault-setup", log.read_text(errors="replace"))
     for instance in target.instances("identity"):
-        own = target.state / "instances" / instance.name / "secrets"
-        for kind in ("role-id", "secret-id"):
-            write_private(own / f"approle-{kind}", (secrets / f"zitadel-{kind}").read_bytes())
-        _give(own, run_as(instance))
+        its_secrets = target.state / "instances" / instance.name / "secrets"
+        for name in ("role-id", "secret-id"):
+            write_private(its_secrets / f"approle-{name}", (secrets / f"zitadel-{name}").read_bytes())
+        _chown_tree(its_secrets, run_as(instance))
 
 
 def down(name: str) -> None:
@@ -317,14 +322,14 @@ def _remove(layout: Layout, state: Path) -> None:
     elif not network.name_is_reused(layout):
         _end_processes(layout, state)
         network.destroy(layout)
-    for place in state.iterdir():
-        if place.is_dir() and not place.is_symlink():
-            shutil.rmtree(place)
+    for entry in state.iterdir():
+        if entry.is_dir() and not entry.is_symlink():
+            shutil.rmtree(entry)
     shutil.rmtree(state)  # the record last, so that an interrupted removal can be repeated
 
 
 def _free_memory(layout: Layout, state: Path) -> None:
-    """Free PgPool's shared memory, which no namespace ends; PgPool's next start frees what is left."""
+    """Free PgPool's shared memory, which outlives its processes if there is no IPC namespace."""
     variables = environment(layout, state, layout.instances("pgpool")[0])
     script = [str(state / "files" / "pgpool" / "free-memory.sh")]
 
@@ -340,10 +345,10 @@ def _end_processes(layout: Layout, state: Path) -> None:
     callers = {os.getpid(), *(parent.pid for parent in psutil.Process().parents())}
 
     def gone() -> bool:
-        left = processes_of(layout, state, layout.instances()) - callers
-        for pid in left:
+        alive = processes_of(layout, state, layout.instances()) - callers
+        for pid in alive:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        return not left
+        return not alive
 
     require(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)

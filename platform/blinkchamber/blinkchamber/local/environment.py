@@ -20,7 +20,7 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
     home = state / "instances" / instance.name
     system = minimal()
     files = str(state / "files" / instance.component)
-    own = (files,) if layout.speaks_tls_everywhere else ()
+    wrappers = (files,) if layout.speaks_tls_everywhere else ()  # its `redis-cli` adds the options for TLS
     variables = {
         **system,
         "INSTANCE": instance.name,
@@ -32,19 +32,19 @@ def environment(layout: Layout, state: Path, instance: Instance) -> dict[str, st
         "TLS": str(home / "tls"),
         "FILES": files,
         "HOME": str(home / "data"),
-        "PATH": os.pathsep.join((*own, str(state / "bin"), system["PATH"])),
+        "PATH": os.pathsep.join((*wrappers, str(state / "bin"), system["PATH"])),
         "RUN_AS": run_as(instance),
-        **(secured(home) if layout.speaks_tls_everywhere else {}),
+        **(_tls_variables(home) if layout.speaks_tls_everywhere else {}),
         **({"SENTINEL_AUTH": "true"} if sentinels_have_password(layout.values) else {}),
-        **(through_the_edge(layout) if layout.uses_edge(instance.component) else {}),
+        **(_edge_variables(layout) if layout.uses_edge(instance.component) else {}),
         **layout.reached(instance.component),
         **components.ALL[instance.component].variables(layout, instance),
     }
     return variables | {name: str(setting) for name, setting in layout.settings(instance).items()}
 
 
-def secured(home: Path) -> dict[str, str]:
-    """Return the CA for a server's database connections; `redis-cli` is then the one beside the start scripts."""
+def _tls_variables(home: Path) -> dict[str, str]:
+    """Return the variables that make a server's database clients verify TLS with the platform's CA."""
     ca_file = str(home / "tls" / "ca.crt")
     return {"TRUSTED_CA": ca_file, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca_file}
 
@@ -57,7 +57,7 @@ def run_as(instance: Instance) -> str:
     return "" if os.geteuid() else group_of(instance).user
 
 
-def through_the_edge(layout: Layout) -> dict[str, str]:
+def _edge_variables(layout: Layout) -> dict[str, str]:
     """Return where a server finds PostgreSQL, Redis and Vault: names with one address per edge instance.
 
     Without namespaces there are no such names. Then libpq gets all addresses, and the two clients that take only one
@@ -78,11 +78,11 @@ def enter(layout: Layout, state: Path, instance: Instance) -> list[str]:
     """Return the prefix that makes a command run where the instance runs, with the same host names."""
     if not layout.namespaces:
         return []
-    where = network.entering(instance.node)
+    prefix = network.entering(instance.node)
     mounts = unpacked.LAY_OVER if unpacked.packages(instance.component) else ""
     if layout.uses_edge(instance.component):
         mounts += f'mount --bind "$0/instances/{instance.name}/hosts" /etc/hosts; '
-    return [*where, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)] if mounts else where
+    return [*prefix, "unshare", "--mount", "sh", "-ec", f'{mounts}exec "$@"', str(state)] if mounts else prefix
 
 
 def hosts(layout: Layout, instance: Instance) -> str:

@@ -1,4 +1,8 @@
-"""The instances of a local platform, their addresses, and the environment of their start scripts."""
+"""Derives the instances of a local platform from the chart's values: their names, addresses, secrets and host names.
+
+Each component class lists its `Group`s, which are like StatefulSets: Redis has one of masters and one of replicas.
+Optional servers are described below the key `servers` of the values; `Layout.entry` returns such a description.
+"""
 
 from __future__ import annotations
 
@@ -41,12 +45,12 @@ def load_values(overrides: tuple[str, ...] = ()) -> dict[str, Any]:
 
 def value(values: dict[str, Any], dotted: str) -> Any:
     """Return the value at a dotted key; PlatformError when there is none."""
-    place: Any = values
+    node: Any = values
     for key in dotted.split("."):
-        if not isinstance(place, dict) or key not in place:
+        if not isinstance(node, dict) or key not in node:
             raise PlatformError(f"no value {dotted}; see platform/chart/values.yaml")
-        place = place[key]
-    return place
+        node = node[key]
+    return node
 
 
 def _count(values: dict[str, Any], dotted: str) -> int:
@@ -74,18 +78,20 @@ class Layout:
 
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or one component's, in order of name."""
-        found, free = [], FREE
-        for kind in components.ALL.values():
-            for group in kind.groups:
-                size = self._size(kind, group)
-                first, free = (group.first, free) if group.first else (free, free + size)
-                found += [self._instance(kind, group, first, number) for number in range(size)]
-        return sorted((each for each in found if component in (None, each.component)), key=lambda each: each.name)
+        instances, next_free = [], FREE
+        for server in components.ALL.values():
+            for group in server.groups:
+                size = self._size(server, group)
+                first_octet = group.first or next_free
+                if not group.first:
+                    next_free += size
+                instances += [self._instance(server, group, first_octet, number) for number in range(size)]
+        return sorted((each for each in instances if component in (None, each.component)), key=lambda each: each.name)
 
-    def _size(self, kind: type[Server], group: Group) -> int:
+    def _size(self, server: type[Server], group: Group) -> int:
         """Return a group's size; each Redis master has a replica, because it cannot fail over without one."""
         if not group.replicas:
-            return int(self.entry(kind.name).get("replicaCount", 0))
+            return int(self.entry(server.name).get("replicaCount", 0))
         count = _count(self.values, group.replicas)
         return max(count, self._redis_sets) if group.stem == "redis-replica" else count
 
@@ -93,37 +99,38 @@ class Layout:
     def _redis_sets(self) -> int:
         return max(1, _count(self.values, "redis.master.replicaCount"))
 
-    def _instance(self, kind: type[Server], group: Group, first: int, number: int) -> Instance:
+    def _instance(self, server: type[Server], group: Group, first_octet: int, number: int) -> Instance:
         """Return an instance; a Redis server's ordinal is that of its set, and the sets share the replicas."""
         name = f"{group.stem}-{number}"
-        ordinal = number % self._redis_sets if kind.has_sets else number
-        more, place = divmod(number, group.room)
-        address = f"{self.prefix}.{first + place + 100 * more}"
+        ordinal = number % self._redis_sets if server.has_sets else number
+        block, offset = divmod(number, group.room)  # a group that outgrows its addresses continues 100 higher
+        address = f"{self.prefix}.{first_octet + offset + 100 * block}"
         node = f"{self.name}-{name}" if self.namespaces else name
-        return Instance(name, kind.name, ordinal, address, self.port(kind), node)
+        return Instance(name, server.name, ordinal, address, self.port(server), node)
 
     def entry(self, component: str) -> dict[str, Any]:
-        """Return a component's entry in `servers`; empty if it is switched off, is left out or has its own templates,
-        or if the values are older."""
+        """Return a component's description below `servers`; empty if it has none, or does not run here."""
         return {} if component in self.left_out else self._switched_on(component)
 
     @property
     def left_out(self) -> list[str]:
-        """Return the components that are switched on but cannot run here, with all others of their part: one needs
-        packages that only a namespace can show, or another Debian release."""
-        unseen = [name for name in components.ALL if unpacked.packages(name)]
-        lacking = {
-            self._switched_on(name).get("part") for name in unseen if not (self.namespaces and unpacked.fit(name))
-        }
-        return [name for name in unseen if self._switched_on(name).get("part") in lacking]
+        """Return the components that are switched on but cannot run here.
+
+        A server with unpacked packages (unpacked.py) needs namespaces and the right Debian release. If one cannot run,
+        the others of its optional part are left out too.
+        """
+        with_packages = [name for name in components.ALL if unpacked.packages(name)]
+        impossible = [name for name in with_packages if not (self.namespaces and unpacked.fit(name))]
+        parts = {self._switched_on(name).get("part") for name in impossible}
+        return [name for name in with_packages if self._switched_on(name).get("part") in parts]
 
     def _switched_on(self, component: str) -> dict[str, Any]:
-        found: dict[str, Any] = self.values.get("servers", {}).get(component, {})
-        part = self.values.get(found.get("part", ""), {})
-        return found if part.get("enabled", True) else {}
+        entry: dict[str, Any] = self.values.get("servers", {}).get(component, {})
+        part = self.values.get(entry.get("part", ""), {})
+        return entry if part.get("enabled", True) else {}
 
     def reached(self, component: str) -> dict[str, str]:
-        """Return `NAME_SERVERS` for each component that a component of `servers` connects to."""
+        """Return a variable such as VAULT_SERVERS for each component that this one connects to."""
         names = {place.partition(":")[0] for place in self.entry(component).get("reaches", ())}
         return {f"{name.upper()}_SERVERS": self.listed(name) for name in names}
 
@@ -158,9 +165,9 @@ class Layout:
         reached = self.entry(component).get("reaches", ())
         return components.ALL[component].uses_edge or any(place.startswith("edge:") for place in reached)
 
-    def port(self, kind: type[Server]) -> int:
+    def port(self, server: type[Server]) -> int:
         """Return the port, or 8443 where no server may bind one below 1024."""
-        return 8443 if kind.port < 1024 and not self.namespaces and os.geteuid() else kind.port
+        return 8443 if server.port < 1024 and not self.namespaces and os.geteuid() else server.port
 
     def listed(self, component: str, stem: str = "") -> str:
         """Return `name=address name=address`, the form that start scripts read."""

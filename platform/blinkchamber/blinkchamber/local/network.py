@@ -28,16 +28,18 @@ from chaosblink.system.environment import minimal
 from chaosblink.system.state import state_root
 
 TABLE = "bridge chaosblink"
+"""Family and name of the nftables table with the rules that drop packets."""
 LOSS = " loss"
 """Ends the comment of the rules that drop only a share of the packets."""
 RANGES = ("198.18.0.0/16", "198.19.192.0/18")
 """Ranges of the platforms' /24s. The second, unused by kind, serves if something else uses the first."""
 FIRST_HOST = "198.18.0.254"
-LEG = "blink"
+"""The host's address in the first platform's network."""
+INTERFACE_PREFIX = "blink"
 """Prefix of the host's interfaces into bridges."""
-NOWHERE = ("blackhole", "prohibit", "throw", "unreachable")
+DEAD_END_ROUTES = ("blackhole", "prohibit", "throw", "unreachable")
 """Types of routes that lead to no network: a platform's own, and those of an office's packet filter."""
-SHORTEST = 8
+SHORTEST_PREFIX = 8
 """Length of the shortest prefix that counts as a network: VPNs often split their default route in two."""
 
 TRIAL = f"""
@@ -86,7 +88,7 @@ def prefixes() -> Iterator[str]:
 
     A proxy's tunnel has one address of its own and maps web sites to all others of that range.
     """
-    others = _others(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
+    others = _foreign_networks(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
     for range_ in map(IPv4Network, RANGES):
         if not any(range_.overlaps(other) for other in others):
             yield from (str(one).rpartition(".")[0] for one in range_.subnets(new_prefix=24))
@@ -99,11 +101,15 @@ def next_host() -> str:
     return FIRST_HOST
 
 
-def _others(routes: list[dict[str, Any]]) -> list[IPv4Network]:
+def _foreign_networks(routes: list[dict[str, Any]]) -> list[IPv4Network]:
     """Return the networks of the routes that belong to no platform."""
-    led = [route for route in routes if route.get("type") not in NOWHERE and not route.get("dev", "").startswith(LEG)]
-    found = [IPv4Network(route["dst"], strict=False) for route in led if route["dst"] != "default"]
-    return [network for network in found if network.prefixlen >= SHORTEST]
+    real = [
+        route
+        for route in routes
+        if route.get("type") not in DEAD_END_ROUTES and not route.get("dev", "").startswith(INTERFACE_PREFIX)
+    ]
+    networks = [IPv4Network(route["dst"], strict=False) for route in real if route["dst"] != "default"]
+    return [network for network in networks if network.prefixlen >= SHORTEST_PREFIX]
 
 
 def claim(prefix: str) -> bool:
@@ -117,59 +123,65 @@ def claim(prefix: str) -> bool:
 
 def create(layout: Layout) -> None:
     """Create the bridge, a namespace per instance, and the host's interface to it; the /24 is already claimed."""
-    fabric, leg = bridge_namespace(layout), host_interface(layout)
+    bridge, interface = bridge_namespace(layout), host_interface(layout)
     _ip_batch(
-        f"netns add {fabric}",
-        f"link add {leg} type veth peer name host netns {fabric}",
-        f"link set {leg} alias {_mark(layout)}",
-        f"address add {host_address(layout)}/24 dev {leg}",
-        f"link set {leg} up",
+        f"netns add {bridge}",
+        f"link add {interface} type veth peer name host netns {bridge}",
+        f"link set {interface} alias {_alias(layout)}",
+        f"address add {host_address(layout)}/24 dev {interface}",
+        f"link set {interface} up",
     )
-    _ip_batch("link add bridge type bridge forward_delay 0", "link set bridge up", *_joins("host"), node=fabric)
+    _ip_batch(
+        "link add bridge type bridge forward_delay 0", "link set bridge up", *_attach_to_bridge("host"), node=bridge
+    )
     for index, instance in enumerate(layout.instances()):
         node, port = instance.node, f"port{index}"
-        _ip_batch(f"netns add {node}", f"link add name {port} netns {fabric} type veth peer name eth0 netns {node}")
-        _ip_batch(*_joins(port), node=fabric)
+        _ip_batch(f"netns add {node}", f"link add name {port} netns {bridge} type veth peer name eth0 netns {node}")
+        _ip_batch(*_attach_to_bridge(port), node=bridge)
         _ip_batch("link set lo up", f"address add {instance.address}/24 dev eth0", "link set eth0 up", node=node)
         # The edge binds port 443 without root's rights.
         _run([*entering(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
-    _nft(fabric, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}")
+    _nft(bridge, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}")
 
 
-def _joins(port: str) -> tuple[str, str]:
+def _attach_to_bridge(port: str) -> tuple[str, str]:
     return f"link set {port} master bridge", f"link set {port} up"
 
 
 def destroy(layout: Layout) -> None:
     """Remove what `create` made, even if it was interrupted; no error for anything that is already gone."""
-    leg = host_interface(layout)
-    addresses = [f"link delete {leg}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
+    interface = host_interface(layout)
+    addresses = [f"link delete {interface}", f"route delete blackhole {layout.prefix}.0/24 metric 9999"]
     for command in (
         *(f"netns delete {instance.node}" for instance in layout.instances()),
-        *(addresses if leg not in _legs_of_others(layout) else ()),
+        *(addresses if interface not in _interfaces_of_other_platforms(layout) else ()),
         f"netns delete {bridge_namespace(layout)}",
     ):
         with contextlib.suppress(PlatformError):
             _ip(*command.split())
 
 
-def _mark(layout: Layout) -> str:
+def _alias(layout: Layout) -> str:
     """Return the alias of a platform's interface. It tells platforms with different state folders apart."""
     return f"{layout.name}@{zlib.crc32(os.fsencode(state_root().resolve())):08x}"
 
 
-def _legs_of_others(layout: Layout) -> dict[str, str]:
+def _interfaces_of_other_platforms(layout: Layout) -> dict[str, str]:
     """Return the interfaces of other platforms, each with the platform's name."""
-    marks = {}
+    aliases = {}
     with contextlib.suppress(PlatformError):
-        marks = {link["ifname"]: link.get("ifalias", "") for link in json.loads(_ip("-json", "link", "show"))}
-    others = {leg: mark for leg, mark in marks.items() if leg.startswith(LEG) and mark not in ("", _mark(layout))}
-    return {leg: mark.partition("@")[0] for leg, mark in others.items()}
+        aliases = {link["ifname"]: link.get("ifalias", "") for link in json.loads(_ip("-json", "link", "show"))}
+    others = {
+        interface: alias
+        for interface, alias in aliases.items()
+        if interface.startswith(INTERFACE_PREFIX) and alias not in ("", _alias(layout))
+    }
+    return {interface: alias.partition("@")[0] for interface, alias in others.items()}
 
 
 def name_is_reused(layout: Layout) -> bool:
     """Return whether the namespaces with this platform's names are another's, as may happen after a reboot."""
-    return layout.name in _legs_of_others(layout).values()
+    return layout.name in _interfaces_of_other_platforms(layout).values()
 
 
 def taken(layout: Layout) -> list[str]:
@@ -194,7 +206,7 @@ def host_address(layout: Layout) -> str:
 
 def host_interface(layout: Layout) -> str:
     """Return the name of the host's interface into the bridge, of at most 15 characters."""
-    return LEG + layout.prefix.removeprefix("198.18.").replace(".", "-")
+    return INTERFACE_PREFIX + layout.prefix.removeprefix("198.18.").replace(".", "-")
 
 
 def entering(node: str) -> list[str]:
@@ -212,16 +224,16 @@ def partition(layout: Layout, instance: Instance, inbound: bool, outbound: bool,
     """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
     spared = "" if clients else host_address(layout)
     drops = [rules.on_bridge(way, instance.address, spared) for way in rules.directions(inbound, outbound)]
-    _add(layout, drops, instance.name)
+    _add_rules(layout, drops, instance.name)
 
 
 def lose_packets(layout: Layout, instance: Instance, percent: int) -> None:
     """Drop and count a random share of the frames to and from an instance."""
     drops = [rules.on_bridge(way, instance.address, percent=percent) for way in (rules.OUTBOUND, rules.INBOUND)]
-    _add(layout, drops, instance.name + LOSS)
+    _add_rules(layout, drops, instance.name + LOSS)
 
 
-def _add(layout: Layout, drops: list[str], comment: str) -> None:
+def _add_rules(layout: Layout, drops: list[str], comment: str) -> None:
     _nft(bridge_namespace(layout), "\n".join(f'add rule {TABLE} cut {drop} comment "{comment}"' for drop in drops))
 
 
@@ -241,24 +253,21 @@ def routes(instance: Instance) -> str:
 
 
 def heal(layout: Layout, instance: Instance, kind: str = "") -> None:
-    """Remove every rule that `cut` added for an instance; with the kind `LOSS`, those of `lose`."""
+    """Remove the rules that `partition` has added for an instance; with `kind` = `LOSS`, those of `lose_packets`."""
     prepare_heal(layout, instance, kind)()
 
 
 def prepare_heal(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
-    """Look up the rules that `mend` removes, and return the function that removes them all in one step."""
+    """Look up the rules that `heal` removes, and return the function that removes them all in one step."""
     script = "\n".join(f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, kind))
     return partial(_nft, bridge_namespace(layout), script) if script else lambda: None
 
 
 def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
-    """Return how many packets `cut` has dropped so far; None while nothing is cut. `kind` as in `mend`."""
-    found = _rules(layout, instance, kind)
-    return (
-        sum(part["counter"]["packets"] for rule in found for part in rule["expr"] if "counter" in part)
-        if found
-        else None
-    )
+    """Return how many packets an instance's rules have dropped; None if it has no rules. `kind` is as in `heal`."""
+    if not (its_rules := _rules(layout, instance, kind)):
+        return None
+    return sum(part["counter"]["packets"] for rule in its_rules for part in rule["expr"] if "counter" in part)
 
 
 def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
@@ -269,8 +278,8 @@ def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
     return [rule for rule in found if rule.get("comment") == instance.name + kind]
 
 
-def _nft(fabric: str, script: str) -> None:
-    _run([*entering(fabric), "nft", "-f", "-"], script)
+def _nft(bridge: str, script: str) -> None:
+    _run([*entering(bridge), "nft", "-f", "-"], script)
 
 
 def _ip_batch(*commands: str, node: str = "") -> None:

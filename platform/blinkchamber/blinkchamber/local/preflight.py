@@ -46,7 +46,7 @@ PACKAGES = {
 FOR_NAMESPACES = ("nft", "ip", "nsenter", "sysctl")
 """Programs that a platform on loopback addresses does not need."""
 
-_ELSEWHERE = "in a checkout, `make chaos-container` runs it in a privileged Debian container"
+_CONTAINER_HINT = "in a checkout, `make chaos-container` runs it in a privileged Debian container"
 
 LONGEST_PATH = 107 - len("/instances/pgpool-0/data/run/.s.PGSQL.9898")
 """Characters of a platform's folder: the kernel limits the paths of the sockets in it."""
@@ -86,8 +86,8 @@ def _not_installed(packages: set[str]) -> set[str]:
 
 def _postgresql_packages() -> set[str]:
     """Return PostgreSQL and repmgr in this release's version; without apt's lists, the packages that depend on them."""
-    found = re.search(r"(?m) (postgresql-\d+)$", _output("apt-cache", "depends", "postgresql"))
-    return {found[1], f"{found[1]}-repmgr"} if found else {"postgresql", "repmgr"}
+    package = re.search(r"(?m) (postgresql-\d+)$", _output("apt-cache", "depends", "postgresql"))
+    return {package[1], f"{package[1]}-repmgr"} if package else {"postgresql", "repmgr"}
 
 
 def _output(*command: str) -> str:
@@ -100,14 +100,14 @@ def _output(*command: str) -> str:
 def how_to_install() -> str:
     """Return the next step if packages are missing. Unlike apt-get, our installer starts none of their services."""
     if not shutil.which("apt-get"):
-        return f"the local platform needs Debian's packages; {_ELSEWHERE}"
+        return f"the local platform needs Debian's packages; {_CONTAINER_HINT}"
     return f"run `{'make' if IN_CHECKOUT else 'chaosblink'} packages`"
 
 
 def check_system() -> None:
     """Raise PlatformError unless this is Linux."""
     if (system := platform.system()) != "Linux":
-        raise PlatformError(f"BlinkChamber needs Linux, and this is {system}; {_ELSEWHERE}")
+        raise PlatformError(f"BlinkChamber needs Linux, and this is {system}; {_CONTAINER_HINT}")
 
 
 def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | None = None) -> bool:
@@ -117,7 +117,7 @@ def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | 
     """
     check_system()
     text_files.check_names(state_of(name), sys.prefix, CHART)
-    namespaces = _namespaces(network_kind)
+    namespaces = _choose_namespaces(network_kind)
     planned = Layout(name, values, "", namespaces).instances() if values else []
     if missing := missing_packages(namespaces, {each.component for each in planned}):
         raise PlatformError(f"missing packages: {' '.join(missing)}; {how_to_install()}")
@@ -126,7 +126,7 @@ def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | 
     return namespaces
 
 
-def _namespaces(network_kind: str) -> bool:
+def _choose_namespaces(network_kind: str) -> bool:
     if network_kind == "loopback":
         return False
     refusal = "only root can make them"
@@ -141,11 +141,11 @@ def _namespaces(network_kind: str) -> bool:
 def obstacles(name: str, namespaces: bool) -> dict[str, str]:
     """Return for each need of a platform of this name why it is not met, and the next step; empty if it is met."""
     return {
-        "a user with a name": _account(),
-        "a folder for the state": _state_folder(name),
-        "the servers' users": _servers_users(),
-        f"Redis {OLDEST_REDIS} or later": _redis(),
-        "free ports": "" if namespaces else _ports(),
+        "a user with a name": _user_obstacle(),
+        "a folder for the state": _state_folder_obstacle(name),
+        "the servers' users": _server_users_obstacle(),
+        f"Redis {OLDEST_REDIS} or later": _redis_obstacle(),
+        "free ports": "" if namespaces else _port_obstacle(),
     }
 
 
@@ -160,17 +160,17 @@ def cannot_mount() -> str:
     return f"no loop device can be used here: {done.stderr.strip()}" if done.returncode else ""
 
 
-def _redis() -> str:
-    found = re.search(r" v=((\d+)[\d.]*)", _output("redis-server", "--version"))
-    if not found or int(found[2]) >= OLDEST_REDIS:
+def _redis_obstacle() -> str:
+    version = re.search(r" v=((\d+)[\d.]*)", _output("redis-server", "--version"))
+    if not version or int(version[2]) >= OLDEST_REDIS:
         return ""
     return (
-        f"the local platform needs Redis {OLDEST_REDIS} or later, and this system has {found[1]}: "
-        f"add Redis's own repository (redis.io/docs/install) and upgrade it; {_ELSEWHERE}"
+        f"the local platform needs Redis {OLDEST_REDIS} or later, and this system has {version[1]}: "
+        f"add Redis's own repository (redis.io/docs/install) and upgrade it; {_CONTAINER_HINT}"
     )
 
 
-def _account() -> str:
+def _user_obstacle() -> str:
     if user_name(uid := os.geteuid()) != str(uid):
         return ""
     return (
@@ -179,18 +179,18 @@ def _account() -> str:
     )
 
 
-def _state_folder(name: str) -> str:
+def _state_folder_obstacle(name: str) -> str:
     folder = state_of(name)
     if re.search(r"""[\s"'`$%:;#\\]""", str(folder)):
         why = "the servers do not support this path"
     elif len(os.fsencode(folder)) > LONGEST_PATH:
         why = f"over {LONGEST_PATH} characters"
-    elif not (why := unwritable(folder.parent) or _unusable(nearest(folder.parent))):
+    elif not (why := unwritable(folder.parent) or _file_system_obstacle(nearest(folder.parent))):
         return ""
     return f"the platform's state cannot be in {folder}: {why}; CHAOSBLINK_STATE=FOLDER puts it elsewhere"
 
 
-def _unusable(place: Path) -> str:
+def _file_system_obstacle(place: Path) -> str:
     """Return what is wrong with the file system of a writable folder."""
     system = os.statvfs(place)
     if system.f_flag & os.ST_NOEXEC:
@@ -199,7 +199,7 @@ def _unusable(place: Path) -> str:
     return f"{place} has {free:.0f} MiB left, and {LEAST_MIB} are needed" if free < LEAST_MIB else ""
 
 
-def _servers_users() -> str:
+def _server_users_obstacle() -> str:
     """Return why the users of the servers that root starts cannot work here."""
     place = nearest(state_root())
     users = {group.user for kind in ALL.values() for group in kind.groups if group.user}
@@ -219,7 +219,7 @@ def _servers_users() -> str:
     return ""
 
 
-def _ports() -> str:
+def _port_obstacle() -> str:
     """Return which port is taken on every address of the machine, loopback addresses too."""
     everywhere = {
         socket.laddr.port

@@ -22,15 +22,15 @@ KERNEL_S = 0.05
 def answering(places: list[Instance], within: float = KERNEL_S, source: Instance | None = None) -> list[str]:
     """Return the names of the instances that packets reach and return from; a refusal is an answer too."""
     with ThreadPoolExecutor(1) as own_thread, ExitStack() as opened:
-        links = own_thread.submit(_sockets, len(places), source).result()
-        waiting = {opened.enter_context(link): place for link, place in zip(links, places, strict=True)}
-        results = {link: link.connect_ex((place.address, place.port)) for link, place in waiting.items()}
+        sockets = own_thread.submit(_sockets, len(places), source).result()
+        waiting = {opened.enter_context(sock): instance for sock, instance in zip(sockets, places, strict=True)}
+        results = {sock: sock.connect_ex((instance.address, instance.port)) for sock, instance in waiting.items()}
         deadline = time.monotonic() + within
-        while pending := [link for link, result in results.items() if result == errno.EINPROGRESS]:
+        while pending := [sock for sock, result in results.items() if result == errno.EINPROGRESS]:
             if not (ready := select.select([], pending, [], max(0.0, deadline - time.monotonic()))[1]):
                 break
-            results |= {link: link.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for link in ready}
-        return [waiting[link].name for link, result in results.items() if result in (0, errno.ECONNREFUSED)]
+            results |= {sock: sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for sock in ready}
+        return [waiting[sock].name for sock, result in results.items() if result in (0, errno.ECONNREFUSED)]
 
 
 def _sockets(count: int, source: Instance | None) -> list[socket.socket]:

@@ -1,4 +1,4 @@
-"""supervisord as the local kubelet: its configuration, and the few calls made to it."""
+"""Configures and controls the supervisord of a local platform, which restarts dead servers as a kubelet does."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ def configure(layout: Layout, state: Path) -> None:
     It leaves its pid in `programs/NAME.pid`, for a platform file.
     """
     # the namespace frees the shared memory and semaphores of a killed server, as a pod does
-    memory = ["unshare", "--ipc"] if layout.namespaces else []
+    own_ipc = ["unshare", "--ipc"] if layout.namespaces else []
     (state / "programs").mkdir()
     for instance in layout.instances():
         variables = [f"{name}={text}" for name, text in environment(layout, state, instance).items()]
-        where = [*enter(layout, state, instance), *memory, *becoming(layout, instance)]
-        words = [*variables, *_precedence(layout, instance), *where, f"{state}/files/{instance.component}/start.sh"]
+        prefix = [*enter(layout, state, instance), *own_ipc, *becoming(layout, instance)]
+        words = [*variables, *_nice_prefix(layout, instance), *prefix, f"{state}/files/{instance.component}/start.sh"]
         program = state / "programs" / instance.name
         program.write_text(f'#!/bin/sh\necho $$ >"$0.pid"\nexec env -i {shlex.join(words)}\n')
         program.chmod(0o700)
@@ -49,7 +49,7 @@ def configure(layout: Layout, state: Path) -> None:
     (state / "supervisord.conf").write_text(text)
 
 
-def _precedence(layout: Layout, instance: Instance) -> list[str]:
+def _nice_prefix(layout: Layout, instance: Instance) -> list[str]:
     """Return a lower priority for monitoring and backup, which have small CPU requests in a cluster.
 
     The stores and the servers of a login get a higher one, which only root may give. The kernel shares the CPU by
@@ -57,8 +57,8 @@ def _precedence(layout: Layout, instance: Instance) -> list[str]:
     dozens of new processes, while logins queue up. A Vault leader that falls behind misses its heartbeats. If Redis or
     its Sentinels starve, they replace a healthy master, which loses writes.
     """
-    first = ("edge", "identity", "pgpool", "postgresql", "redis", "sentinel", "vault")
-    if instance.component in first and os.geteuid() == 0:
+    preferred = ("edge", "identity", "pgpool", "postgresql", "redis", "sentinel", "vault")
+    if instance.component in preferred and os.geteuid() == 0:
         return ["nice", "-n", "-10"]
     return ["nice", "-n", "5"] if layout.entry(instance.component).get("part") in ("monitoring", "backup") else []
 
@@ -111,24 +111,24 @@ class Supervisor:
         """
         young_since = int(time.time()) - EXECS_WITHIN_S  # supervisord rounds a start down to whole seconds
         self._call("stopProcess", name, False, tolerate=Faults.NOT_RUNNING)
-        asked = time.monotonic()
+        stopped_at = time.monotonic()
 
         def gone() -> bool:
-            found = self._call("getProcessInfo", name)
-            if found["statename"] not in ALIVE:
+            info = self._call("getProcessInfo", name)
+            if info["statename"] not in ALIVE:
                 return True
-            if found["pid"] and found["start"] >= young_since and time.monotonic() - asked > 0.5:
+            if info["pid"] and info["start"] >= young_since and time.monotonic() - stopped_at > 0.5:
                 with contextlib.suppress(ProcessLookupError):
-                    os.killpg(found["pid"], signal.SIGKILL)
+                    os.killpg(info["pid"], signal.SIGKILL)
             return False
 
         require(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
 
     def pid(self, name: str) -> int:
         """Return the pid of the program's main process, 0 while it is down."""
-        found = self._call("getProcessInfo", name)
+        info = self._call("getProcessInfo", name)
         # stopping (40) still has a process, backoff (30) and exited (100) name a dead one
-        return int(found["pid"]) if found["statename"] in ALIVE else 0
+        return int(info["pid"]) if info["statename"] in ALIVE else 0
 
     def statename(self, name: str) -> str:
         """Return supervisord's word for the program: RUNNING, STOPPED, BACKOFF, FATAL, ..."""

@@ -34,18 +34,19 @@ LAY_OVER = (
 @cache
 def packages(component: str) -> tuple[str, ...]:
     """Return the packages of a component that are unpacked; empty where all of its packages are installed."""
-    return _named("Debian packages, unpacked", component)
+    return _header_words("Debian packages, unpacked", component)
 
 
 @cache
 def fit(component: str) -> bool:
     """Return whether its start script supports this Debian release; a line `# Debian: 12` excludes all others."""
     release = Path("/etc/debian_version")
-    written_for = _named("Debian", component)
+    written_for = _header_words("Debian", component)
     return not written_for or (release.exists() and release.read_text().partition(".")[0] in written_for)
 
 
-def _named(title: str, component: str) -> tuple[str, ...]:
+def _header_words(title: str, component: str) -> tuple[str, ...]:
+    """Return the words of the lines `# TITLE: ...` in a component's start script."""
     script = CHART / "files" / component / "start.sh"
     text = script.read_text() if script.exists() else ""
     return tuple(word for line in re.findall(rf"^# {title}: (.*)", text, re.MULTILINE) for word in line.split())
@@ -58,7 +59,7 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
     """
     components = sorted(components)
     wanted = [package for component in components for package in packages(component)]
-    users = [user for component in components for user in _named("Users", component)]
+    users = [user for component in components for user in _header_words("Users", component)]
     try:
         lacking = _lacking(wanted)
     except PlatformError:  # the lists of packages are missing or too old
@@ -66,20 +67,20 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
         lacking = _lacking(wanted)
     accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
     key = hashlib.sha256("\n".join([*lacking, *users, *accounts]).encode()).hexdigest()[:12]
-    place = root / "unpacked" / key
-    if not place.exists():
+    destination = root / "unpacked" / key
+    if not destination.exists():
         progress(f"unpacking {len(lacking)} Debian packages, which are not installed")
-        place.parent.mkdir(exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=place.parent) as folder:
+        destination.parent.mkdir(exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=destination.parent) as folder:
             tree = Path(folder, "tree")
             _unpack([name.split()[0] for name in lacking], Path(folder), tree)
             _add_users(users, tree / "etc")
             try:
-                tree.rename(place)
+                tree.rename(destination)
             except OSError:
-                if not place.exists():  # else another platform's `up` was quicker
+                if not destination.exists():  # else another platform's `up` was quicker
                     raise
-    return place
+    return destination
 
 
 def _lacking(wanted: list[str]) -> list[str]:

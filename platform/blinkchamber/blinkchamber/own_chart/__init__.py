@@ -1,1 +1,4 @@
-"""Deploys the user's own chart to kind, and tests it."""
+"""`chaosblink run --chart` and `set-up`: installs a user's own Helm chart on kind, prepares its servers and tests it.
+
+run.py has the steps in order.
+"""

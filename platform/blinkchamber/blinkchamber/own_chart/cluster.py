@@ -1,4 +1,8 @@
-"""A kind cluster for the length of a command. The user's kubeconfig is never changed."""
+"""Provides the kind cluster in which `chaosblink run --chart` installs a user's chart.
+
+The cluster is created for the command and removed afterwards, or an existing one is borrowed. It gets a private
+kubeconfig, so the user's own is never changed.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +73,7 @@ class Kind:
 
 
 def with_tools(path: str) -> str:
-    """Return a PATH that begins with our cache, which has kubectl and Helm unless the user's will do."""
+    """Return a PATH that begins with the folder of our downloads of kubectl and Helm."""
     return f"{kind_cache() / 'bin'}{os.pathsep}{path}"
 
 
@@ -86,59 +90,60 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
     Its name is random, so that no other cluster can be removed by mistake.
     """
     name = f"{prefix}-{secrets.token_hex(3)}"
-    kind = Kind(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
-    kind.folder.mkdir(mode=0o700, parents=True)
+    cluster = Kind(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
+    cluster.folder.mkdir(mode=0o700, parents=True)
     size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)]
-    with _selected(kind):
+    with _selected(cluster):
         try:
             progress(f"creating the cluster {name} with {counted(nodes, 'node')}")
             wanted = (word for recipe in images.recipes.values() for word in ("--image", recipe))
             script("the cluster cannot be created", "create-kind-cluster.sh", "--name", name, *size, *wanted)
-            _add_suite(kind, images)
-            yield kind
+            _add_suite(cluster, images)
+            yield cluster
         finally:
             with undisturbed():
-                _end(kind, keep, progress)
+                _remove_or_keep(cluster, keep, progress)
 
 
 @contextmanager
 def existing(name: str, images: Images) -> Iterator[Kind]:
     """Use a kind cluster of the user's kubeconfig, and leave it there."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-kind-") as folder:
-        kind = Kind(name, Path(folder), is_new=False)
-        write_private(kind.kubeconfig, kind.kubectl("config", "view", "--minify", "--flatten").encode())
-        with _selected(kind):
-            _add_suite(kind, images)
-            yield kind
+        cluster = Kind(name, Path(folder), is_new=False)
+        write_private(cluster.kubeconfig, cluster.kubectl("config", "view", "--minify", "--flatten").encode())
+        with _selected(cluster):
+            _add_suite(cluster, images)
+            yield cluster
 
 
-def _add_suite(kind: Kind, images: Images) -> None:
-    kind.suite_image = images.hand_over(kind.name)
-    if not any(map(set_aside, kind.api.ask("list nodes", f"{CORE}/nodes")["items"])):
-        kind.kubectl("label", "--overwrite", "node", f"{kind.name}-control-plane", f"{names.SUITE_NODE}=true")
+def _add_suite(cluster: Kind, images: Images) -> None:
+    """Load the images into the nodes, and reserve the control plane for the suite unless another node is."""
+    cluster.suite_image = images.hand_over(cluster.name)
+    if not any(map(set_aside, cluster.api.ask("list nodes", f"{CORE}/nodes")["items"])):
+        cluster.kubectl("label", "--overwrite", "node", f"{cluster.name}-control-plane", f"{names.SUITE_NODE}=true")
 
 
-def _end(kind: Kind, keep: bool, progress: Progress) -> None:
-    removal = f"chaosblink down --target kind --name {kind.name}"
-    was_up = kind.kubeconfig.exists()
+def _remove_or_keep(cluster: Kind, keep: bool, progress: Progress) -> None:
+    removal = f"chaosblink down --target kind --name {cluster.name}"
+    was_up = cluster.kubeconfig.exists()
     if keep and was_up:
-        progress(f"the cluster stays: export KUBECONFIG={shlex.quote(str(kind.kubeconfig))}")
+        progress(f"the cluster stays: export KUBECONFIG={shlex.quote(str(cluster.kubeconfig))}")
         progress(f"to remove it: {removal}")
         return
     try:
-        cluster_life.Cluster(kind.name, cluster_life.KIND).down()
+        cluster_life.Cluster(cluster.name, cluster_life.KIND).down()
     except PlatformError:  # it must hide neither the run's verdict nor an earlier error
         progress(f"warning: the cluster could not be removed; try `{removal}`")
         return
     if was_up:
-        progress(f"cluster {kind.name} removed")
+        progress(f"cluster {cluster.name} removed")
 
 
 @contextmanager
-def _selected(kind: Kind) -> Iterator[None]:
+def _selected(cluster: Kind) -> Iterator[None]:
     """Point this process and its children at the cluster. The client library has read KUBECONFIG at its import."""
-    chosen = {"KUBECONFIG": str(kind.kubeconfig), CONTEXT: kind.context, TARGET: "kubernetes"}
-    usual, kube_config.KUBE_CONFIG_DEFAULT_LOCATION = kube_config.KUBE_CONFIG_DEFAULT_LOCATION, str(kind.kubeconfig)
+    chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT: cluster.context, TARGET: "kubernetes"}
+    usual, kube_config.KUBE_CONFIG_DEFAULT_LOCATION = kube_config.KUBE_CONFIG_DEFAULT_LOCATION, str(cluster.kubeconfig)
     try:
         with exported(chosen):
             yield

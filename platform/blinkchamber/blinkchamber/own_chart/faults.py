@@ -1,4 +1,9 @@
-"""Checks the choice of experiments early, and runs them on an installed chart as `run --platform` does."""
+"""The chaos step of `chaosblink run --chart`.
+
+`check_choice` refuses impossible experiments before a cluster is created. Once the chart is installed and has a
+platform file, `allow` installs the agents, and `run` runs the experiments as `run --platform` does.
+`corrections` are the keys of the user's --platform file, which override what BlinkChaos guesses about the chart.
+"""
 
 from __future__ import annotations
 
@@ -32,39 +37,39 @@ def check_choice(options: Options, plan: Plan, corrections: Json) -> None:
     experiment.storm_length(options)
     if options.everything and options.experiments:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
-    kinds = {box.kind for box in plan.release.servers}
-    if not kinds and not plan.may_have_more:
+    products = {container.kind for container in plan.release.servers}
+    if not products and not plan.may_have_more:
         raise PlatformError("the chart has no server that BlinkChaos knows: check its values, or add --platform FILE")
-    shared = file_choice.catalogue(Parts({}))
-    for said in options.experiments:
-        if said in shared:
-            if (kind := shared[said].component) not in (*kinds, SERVERS) and not plan.may_have_more:
-                raise PlatformError(f"{said} cannot be run, because the chart has no {kind}")
-        elif Path(said).is_file():
-            read_yaml(Path(said))  # its variables may need the platform file
-        elif not _names_servers(said, {*kinds, *corrections}, corrections):
-            hint = did_you_mean(said, shared) or "; docs/reference/experiments.md lists them"
-            raise PlatformError(f"there is no experiment {said!r} for a chart{hint}")
+    catalogue = file_choice.catalogue(Parts({}))
+    for name in options.experiments:
+        if name in catalogue:
+            if (product := catalogue[name].component) not in (*products, SERVERS) and not plan.may_have_more:
+                raise PlatformError(f"{name} cannot be run, because the chart has no {product}")
+        elif Path(name).is_file():
+            read_yaml(Path(name))  # its variables may need the platform file
+        elif not _names_servers(name, {*products, *corrections}, corrections):
+            hint = did_you_mean(name, catalogue) or "; docs/reference/experiments.md lists them"
+            raise PlatformError(f"there is no experiment {name!r} for a chart{hint}")
 
 
-def _names_servers(said: str, kinds: set[str], corrections: Json) -> bool:
+def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
     """Return whether a name may be that of an experiment which only the complete platform file defines."""
-    subject, way = single_points.split_name(said)
-    own = [name for entry in corrections.values() if isinstance(entry, dict) for name in entry]
-    is_node = subject.endswith("-node") and subject.partition("-")[0] in kinds
-    return bool(way and (is_node or subject in own or subject.startswith(f"{single_points.ONE}-")))
+    subject, fault = single_points.split_name(name)
+    keys = [key for entry in corrections.values() if isinstance(entry, dict) for key in entry]
+    is_node = subject.endswith("-node") and subject.partition("-")[0] in products
+    return bool(fault and (is_node or subject in keys or subject.startswith(f"{single_points.ONE}-")))
 
 
-def allow(kind: Kind, file: Path, every_fault: bool = False) -> None:
+def allow(cluster: Kind, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
-    also = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
-    objects = described_rights.needed(kind.api, platform_file.read(file), kind.suite_image, "", also)
+    extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
+    objects = described_rights.needed(cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights)
     agent_placement.pod_spec(agent_placement.daemon_set(objects)).pop("affinity", None)
-    described_rights.grant(kind.api, objects)
+    described_rights.grant(cluster.api, objects)
 
 
 def run(
-    kind: Kind,
+    cluster: Kind,
     file: Path,
     options: Options,
     progress: Progress,
@@ -72,28 +77,31 @@ def run(
     amend: Callable[[list[Path]], None] = lambda _: None,
     repeat_with: str = "",
 ) -> tuple[int, list[Path]]:
-    """Run the experiments, and return the exit code and the run folders. The last arguments are `from_job.run`'s."""
+    """Run the experiments, and return the exit code and the run folders.
+
+    `amend` may add to the folders once they are downloaded. `repeat_with` has the options that repeat the installation.
+    """
     parts, folders = platform_file.read(file), list[Path]()
     resolved = resolver.choose(options, parts, progress)
     from_file._refuse_if_nothing_runs(Path("the file for --platform"), parts, resolved, "run")
 
-    def brought(found: list[Path]) -> None:
-        folders.extend(sorted(found))
-        if found:
+    def on_download(downloaded: list[Path]) -> None:
+        folders.extend(sorted(downloaded))
+        if downloaded:
             amend(folders)
 
     for attempt in range(STARTS):
         if attempt:
             progress("trying again, because new servers may need a moment")
         code = from_job.run(
-            kind.name,
+            cluster.name,
             file,
             parts,
             resolved.experiments,
             options,
             progress,
             earlier,
-            brought,
+            on_download,
             repeat_with,
             with_rules=False,
         )

@@ -1,4 +1,8 @@
-"""Applies the conformance rules to an installed chart, and adds them and the chart's identity to a run's report."""
+"""The conformance step of `chaosblink run --chart`.
+
+It applies the conformance rules to the installed servers. Later it adds their results, the chart's name and version,
+and the images that ran to the folder of the chaos run, so that there is one report.
+"""
 
 from __future__ import annotations
 
@@ -49,13 +53,13 @@ class Findings:
 
     def add_to(self, folders: list[Path], images: Iterable[identity.RanImage]) -> None:
         """Amend and publish a run. The second run of `--confirm` repeats only faults, so it gets no rules."""
-        ran = set(images)
+        ran_images = set(images)
         for folder in (one for one in folders if (one / RUN).exists()):
             if folder == folders[0] and self.readiness.results:
                 suite_results.store(folder, [verdict(one, self.command) for one in self.readiness.results])
             elif folder == folders[0]:
                 suite_results.store_absence(folder, "conformance", self.readiness.error or "no rule applies")
-            identity.record(folder, self.chart, ran)
+            identity.record(folder, self.chart, ran_images)
             facts = text_files.read_json(folder / RUN)
             facts["warnings"] = [*facts.get("warnings", []), *self.warnings]
             text_files.write_text(folder / RUN, json.dumps(facts, indent=1) + "\n")

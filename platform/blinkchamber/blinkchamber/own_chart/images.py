@@ -1,4 +1,8 @@
-"""Finds the local images that a chart needs, and gives them and the suite's to the nodes."""
+"""Loads local images into the kind cluster of `chaosblink run --chart`.
+
+These are the suite's own image, those that the user names with --image, and those that a chart names
+`blinkchamber.test/NAME:local`, which are built here.
+"""
 
 from __future__ import annotations
 
@@ -32,18 +36,23 @@ class Images:
     @classmethod
     def of(cls, plan: Plan) -> Images:
         """Return what the plan needs; PlatformError if one of the user's images is missing or would not be used."""
-        beside = Release([one for found in plan.manifests.values() for one in found])
-        boxes = [box for one in (plan.release, beside) for pods in one.workloads for box in pods.all_containers]
+        prerequisites = Release([one for found in plan.manifests.values() for one in found])
+        containers = [
+            container
+            for one in (plan.release, prerequisites)
+            for pods in one.workloads
+            for container in pods.all_containers
+        ]
         given = {full_name(name) for one in plan.request.images for name in _names_in(one)}
         recipes = {"suite": "suite"}
-        for box in boxes:
-            name, policy = full_name(text_at(box.spec, "image")), text_at(box.spec, "imagePullPolicy")
-            if (ours := _BUILT_HERE.fullmatch(name)) and name not in given:
-                file = plan.renderer.path / "images" / f"{ours[1]}.Containerfile"
-                recipes[ours[1]] = str(file) if file.is_file() else ours[1]
-            if (ours or name in given) and (policy == "Always" or (not policy and name.endswith(":latest"))):
+        for container in containers:
+            name, policy = full_name(text_at(container.spec, "image")), text_at(container.spec, "imagePullPolicy")
+            if (built_here := _BUILT_HERE.fullmatch(name)) and name not in given:
+                file = plan.renderer.path / "images" / f"{built_here[1]}.Containerfile"
+                recipes[built_here[1]] = str(file) if file.is_file() else built_here[1]
+            if (built_here or name in given) and (policy == "Always" or (not policy and name.endswith(":latest"))):
                 step = "set its pull policy to IfNotPresent"
-                raise PlatformError(f"{box.workload} always pulls {name}, so the local image is not used: {step}")
+                raise PlatformError(f"{container.workload} always pulls {name}, so the local image is not used: {step}")
         if named := [one for one in plan.request.images if not Path(one).is_file()]:
             script("an image is missing", _LOAD, "--check", *named)
         return cls(recipes, plan.request.images)
@@ -80,17 +89,17 @@ def _names_in(given: str) -> list[str]:
     try:
         with tarfile.open(given, "r:") as archive:
             listing = archive.extractfile("manifest.json")
-            found = [str(tag) for one in json.load(listing) for tag in one["RepoTags"] or []] if listing else []
+            tags = [str(tag) for one in json.load(listing) for tag in one["RepoTags"] or []] if listing else []
     except (OSError, tarfile.TarError, LookupError, TypeError, ValueError):
-        found = []
-    if not found:
+        tags = []
+    if not tags:
         raise PlatformError(f"--image {given} holds no named image: make it with `docker save --output FILE NAME`")
-    return found
+    return tags
 
 
 def script(failure: str, path: str, *arguments: str) -> None:
     """Run one of kind's scripts. It prints its own reasons, so the error only says what has failed."""
     try:
-        cluster_life._script(path, *arguments)
+        cluster_life.run_script(path, *arguments)
     except PlatformError:
         raise PlatformError(f"{failure}; the lines above say why") from None

@@ -1,4 +1,8 @@
-"""Installs a chart with its prerequisites, and waits until all its pods are ready."""
+"""Installs a user's chart for `chaosblink run --chart`, and waits until all its pods are ready.
+
+The user's manifests and --before-install command come first. While Helm runs, `_advance` is called repeatedly: it
+unseals Vault, replaces pods that missed Vault's injector, and lets the `Watch` give up on a stuck installation.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_
 from chaosblink.conformance.charts.renderer import program
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, names
-from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Missing
+from chaosblink.platforms.kubernetes.api import CORE, Away, Conflict, Json, Missing
 from chaosblink.platforms.kubernetes.listing import ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system.environment import of_caller
@@ -36,6 +40,7 @@ if TYPE_CHECKING:
 LONGEST_S = 3600
 """Seconds for one step of an installation that keeps making progress."""
 _OPERATOR_ANSWERS_S = 120
+"""Seconds for which a manifest is applied again while an operator that it needs is starting."""
 _NOT_YET = re.compile("no matches for kind|failed calling webhook|namespaces .* not found")
 """How kubectl fails if an object needs another one of the same manifests."""
 _INJECT, _INJECTED = "vault.hashicorp.com/agent-inject", "vault.hashicorp.com/agent-inject-status"
@@ -55,10 +60,11 @@ class Installation:
         """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
         self.platform_file = ""
         """The guesses, which are saved beside the logs."""
-        self._made: list[str] = []
+        self._created_namespaces: list[str] = []
         self._vault_was_open = False
 
     def note(self, *sentences: str) -> None:
+        """Print each new sentence, and keep it for the report."""
         for sentence in (one for one in sentences if one not in self.notes):
             self.notes.append(sentence)
             self._progress(sentence)
@@ -75,17 +81,17 @@ class Installation:
             if any(one.kind == DEFINITION or one.kind.endswith("WebhookConfiguration") for one in found):
                 _until(lambda: self.watch.is_done(self.watch.snapshot()))
         if command := self.plan.request.before_install:
-            self._run("--before-install", command, {})
+            self._run_user_command("--before-install", command, {})
         self.note(*nodes.imitate_storage(self.kind.api, self.plan.release))
         self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
         self.watch.moved()
         try:
             arguments = [f"--timeout={LONGEST_S}s", *self.plan.renderer.installation()]
-            self._helm("install", *arguments, meanwhile=lambda: self._look(set_up, Awaited("Helm", Why.STARTING)))
+            self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, Awaited("Helm", Why.STARTING)))
         except helm.HelmError as error:
             troubles = [one for one in self.watch.snapshot().awaited() if one.why.is_trouble]
             raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
-        _until(lambda: self._look(set_up))
+        _until(lambda: self._advance(set_up))
         self._progress("all pods are ready")
 
     def admit_suite(self) -> None:
@@ -96,8 +102,8 @@ class Installation:
         for index, one in enumerate(shielding):
             metadata = {"name": f"chaosblink-{index}", "namespace": one["metadata"]["namespace"]}
             spec = {"podSelector": mapping_at(one, "spec", "podSelector"), "ingress": [{"from": [suite]}]}
-            twin = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
-            Applier(self.kind.api).apply([twin])
+            policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
+            Applier(self.kind.api).apply([policy])
             self.note("Further NetworkPolicies let the suite's clients in.")
 
     def save_logs(self) -> None:
@@ -114,11 +120,11 @@ class Installation:
 
     def remove(self) -> None:
         """Remove the release and the namespaces that were made for it."""
-        if self.plan.namespace in self._made:
+        if self.plan.namespace in self._created_namespaces:
             with suppress(helm.HelmError):  # it may not be installed
                 self._helm("uninstall", self.plan.request.chart.release, "--no-hooks")
-        if self._made:
-            self.kind.kubectl("delete", "namespace", "--ignore-not-found", *self._made)
+        if self._created_namespaces:
+            self.kind.kubectl("delete", "namespace", "--ignore-not-found", *self._created_namespaces)
 
     def _helm(self, *words: str, meanwhile: Callable[[], object] = lambda: None) -> None:
         where = f"--kube-context={self.kind.context}", f"--namespace={self.plan.namespace}"
@@ -136,7 +142,7 @@ class Installation:
                 if not self.kind.is_new:
                     raise PlatformError(f"{self.kind.context} has a namespace {name} already: remove it") from None
             else:
-                self._made.append(name)
+                self._created_namespaces.append(name)
 
     def _apply(self, path: Path) -> None:
         self._progress(f"applying {path}")
@@ -153,62 +159,64 @@ class Installation:
 
         _until(applied)
 
-    def _run(self, option: str, command: str, variables: dict[str, str]) -> None:
+    def _run_user_command(self, option: str, command: str, variables: dict[str, str]) -> None:
         """Run a command of the user. No variable may lead it to another cluster, or beside ours to another Vault."""
         foreign = (*helm.REDIRECTING, "KUBERNETES_MASTER", *(("VAULT_", "BAO_") if variables else ()))
-        own = {name: value for name, value in of_caller().items() if not name.startswith(foreign)}
-        own |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
+        environment = {name: value for name, value in of_caller().items() if not name.startswith(foreign)}
+        environment |= {"KUBECONFIG": str(self.kind.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
         self._progress(f"running the command of {option}")
-        if code := run_to_end(["sh", "-c", command], own | variables | {"PATH": with_tools(own.get("PATH", ""))}):
+        if code := run_to_end(
+            ["sh", "-c", command], environment | variables | {"PATH": with_tools(environment.get("PATH", ""))}
+        ):
             raise PlatformError(f"the command of {option} ended with exit code {code}; its output is above")
         self.watch.moved()
 
-    def _look(self, set_up: SetUp | None, *also: Awaited) -> bool:
+    def _advance(self, set_up: SetUp | None, *also: Awaited) -> bool:
         """Take the next steps, and return whether everything is ready."""
         try:
             vault = list(self._open_vault(set_up)) if set_up else []
             seen = self.watch.snapshot()
-            return self.watch.is_done(seen, [*also, *vault, *self._uninjected(seen), *self._operated(seen)])
+            return self.watch.is_done(
+                seen, [*also, *vault, *self._replace_uninjected(seen), *self._awaited_from_operators(seen)]
+            )
         except Away as error:
             return self.watch.is_done(Snapshot([], [], [], []), [Awaited("the cluster", Why.STARTING, str(error))])
 
     def _open_vault(self, set_up: SetUp) -> Iterator[Awaited]:
+        """Take the next step to unseal Vault, run --after-vault once it is open, and yield what is still awaited."""
         set_up.advance()
         command = self.plan.request.after_vault
         if set_up.vault_is_open and not self._vault_was_open:
             if command:
                 with set_up.vault_variables() as variables:
-                    self._run("--after-vault", command, variables)
+                    self._run_user_command("--after-vault", command, variables)
             self._vault_was_open = True
             self.watch.moved()
         if set_up.waits_for or (command and not self._vault_was_open):
             yield Awaited("Vault", Why.STARTING, set_up.waits_for or "none was found for --after-vault")
 
-    def _uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
+    def _replace_uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
         """Replace the pods that lack Vault's agent because they were made before its injector was ready."""
-        injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and ready(pod)]
-        times = [one for pod in injectors for one in mappings_at(pod, "status", "conditions") if one["type"] == "Ready"]
-        since = min((_seconds(one["lastTransitionTime"]) for one in times), default=None)
-        for metadata in (
-            pod["metadata"] for pod in seen.pods if text_at(pod, "status", "phase") in ("Pending", "Running")
-        ):
-            said = texts_at(metadata, "annotations")
-            if since is None or said.get(_INJECT) != "true" or _INJECTED in said or not metadata.get("ownerReferences"):
-                continue
-            if _seconds(metadata["creationTimestamp"]) < since + _INJECTS_AFTER_S:
+        injector_ready_at = _injector_ready_at(seen)
+        if injector_ready_at is None:
+            return
+        for metadata in (pod["metadata"] for pod in seen.pods if _lacks_agent(pod)):
+            if _seconds(metadata["creationTimestamp"]) < injector_ready_at + _INJECTS_AFTER_S:
                 with suppress(Missing, Conflict):
                     changes.delete_pod(self.kind.api, metadata["namespace"], metadata["name"], metadata["uid"], 1)
                 self.note("Pods that were made before Vault's injector was ready had no secrets, and were replaced.")
                 self.watch.moved()
                 yield Awaited(metadata["name"], Why.STARTING, "it is being replaced")
 
-    def _operated(self, seen: Snapshot) -> Iterator[Awaited]:
+    def _awaited_from_operators(self, seen: Snapshot) -> Iterator[Awaited]:
         """Yield the workloads for which an operator has not yet made all pods."""
-        for pods in (one for one in self.plan.release.workloads if one.operated):
-            own = pods.labels.items() - texts_at(pods.operated, "metadata", "labels").items()
-            made = [pod for pod in seen.pods if own <= texts_at(pod, "metadata", "labels").items()]
-            if len(made) < pods.replicas:
-                yield Awaited(str(pods), Why.STARTING, f"its operator has made {len(made)} of {pods.replicas} pods")
+        for workload in (one for one in self.plan.release.workloads if one.operated):
+            labels = workload.labels.items() - texts_at(workload.operated, "metadata", "labels").items()
+            existing = [pod for pod in seen.pods if labels <= texts_at(pod, "metadata", "labels").items()]
+            if len(existing) < workload.replicas:
+                yield Awaited(
+                    str(workload), Why.STARTING, f"its operator has made {len(existing)} of {workload.replicas} pods"
+                )
 
 
 @contextmanager
@@ -217,17 +225,17 @@ def installation(kind: Kind, plan: Plan, progress: Progress, keep: bool = False)
 
     With `keep`, the chart stays in the cluster.
     """
-    made = Installation(kind, plan, progress)
+    chart = Installation(kind, plan, progress)
     try:
-        yield made
+        yield chart
     except BaseException:
         with suppress(KeyboardInterrupt):  # a second Ctrl-C skips only this
-            made.save_logs()
+            chart.save_logs()
         raise
     finally:
         if not keep:
             with undisturbed():
-                made.remove()
+                chart.remove()
 
 
 def _until(step: Callable[[], bool]) -> None:
@@ -241,6 +249,24 @@ def _until(step: Callable[[], bool]) -> None:
 
     if isinstance(outcome := require(turn, LONGEST_S, "the installation is ready", every=1.5), Exception):
         raise outcome
+
+
+def _injector_ready_at(seen: Snapshot) -> float | None:
+    """Return the Unix time at which the first pod of Vault's injector became ready; None if none is."""
+    injectors = [pod for pod in seen.pods if "agent-injector" in pod["metadata"]["name"] and ready(pod)]
+    conditions = [
+        one for pod in injectors for one in mappings_at(pod, "status", "conditions") if one["type"] == "Ready"
+    ]
+    return min((_seconds(one["lastTransitionTime"]) for one in conditions), default=None)
+
+
+def _lacks_agent(pod: Json) -> bool:
+    """Return whether a live pod asks for Vault's agent, has none, and has an owner that would recreate it."""
+    if text_at(pod, "status", "phase") not in ("Pending", "Running"):
+        return False
+    annotations = texts_at(pod["metadata"], "annotations")
+    has_owner = bool(pod["metadata"].get("ownerReferences"))
+    return annotations.get(_INJECT) == "true" and _INJECTED not in annotations and has_owner
 
 
 def _seconds(stamp: str) -> float:

@@ -1,4 +1,8 @@
-"""Decides how many nodes a chart needs, and gives a new cluster the labels and storage classes that it names."""
+"""Fits a kind cluster to a user's chart, for `chaosblink run --chart`.
+
+`needed` imitates the scheduler on the rendered chart to find the number of nodes. `arrange` and `imitate_storage` then
+give the new cluster the node labels and storage classes that the chart asks for.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +51,9 @@ class Size(NamedTuple):
     def less(self, other: Size) -> Size:
         return Size(self.cores - other.cores, self.gib - other.gib)
 
+    def holds(self, other: Size) -> bool:
+        return min(self.less(other)) >= 0
+
 
 _ON_CONTROL_PLANE, _ON_WORKER = Size(0.6, 0.5), Size(0.4, 0.5)
 """Upper limits for what Kubernetes' own pods and our agent request on a node."""
@@ -59,31 +66,33 @@ def machine() -> Size:
 
 def needed(release: Release, node: Size) -> int:
     """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
-    for pods in (one for one in release.workloads if one.replicas):
-        if min((free := node.less(_ON_WORKER)).less(asked := _requested(pods))) < 0:
-            raise PlatformError(f"a pod of {pods} requests {asked}, but a node here has {free} free: {_SMALLER}")
-    servers = sorted(_lasting(release), key=_requested, reverse=True)
+    for workload in (one for one in release.workloads if one.replicas):
+        free, asked = node.less(_ON_WORKER), _requested(workload)
+        if not free.holds(asked):
+            raise PlatformError(f"a pod of {workload} requests {asked}, but a node here has {free} free: {_SMALLER}")
+    servers = sorted(_long_running(release), key=_requested, reverse=True)
     if sum(one.replicas for one in servers) > MOST * _PODS_OF_A_NODE:
         raise PlatformError(f"the chart has more than {MOST * _PODS_OF_A_NODE} pods: {_SMALLER}")
     for count in range(FEWEST, MOST + 1):
-        if not (left := _left_over(servers, [node.less(_ON_CONTROL_PLANE), *[node.less(_ON_WORKER)] * (count - 1)])):
+        room = [node.less(_ON_CONTROL_PLANE), *[node.less(_ON_WORKER)] * (count - 1)]
+        if not (left := _first_unschedulable(servers, room)):
             return count
     raise PlatformError(f"the pods of {left} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
 
 
 def overbooked(release: Release, available: Size) -> Iterator[str]:
     """Yield a sentence if the pods together request more than the machine has."""
-    every = [(_requested(pods), pods.replicas) for pods in _lasting(release)]
+    every = [(_requested(workload), workload.replicas) for workload in _long_running(release)]
     total = Size(sum(one.cores * count for one, count in every), sum(one.gib * count for one, count in every))
-    if min(available.less(total)) < 0:
+    if not available.holds(total):
         yield f"The chart's pods request {total}, but kind's nodes share {available}, so times may be longer."
 
 
-def _lasting(release: Release) -> list[Workload]:
+def _long_running(release: Release) -> list[Workload]:
     return [one for one in release.workloads if not one.is_job and one.object.kind != "DaemonSet"]
 
 
-def _requested(pods: Workload) -> Size:
+def _requested(workload: Workload) -> Size:
     """Return what the scheduler reserves for one pod. A limit without a request counts as one."""
 
     def amount(resources: dict[str, Any], key: str) -> float:
@@ -91,66 +100,73 @@ def _requested(pods: Workload) -> Size:
         try:
             return float(parse_quantity(written))
         except ValueError:
-            raise PlatformError(f"{pods} requests {written[:20]!r} of {key}, which is no quantity") from None
+            raise PlatformError(f"{workload} requests {written[:20]!r} of {key}, which is no quantity") from None
 
     def total(key: str) -> float:
-        own = sum(amount(mapping_at(box.spec, "resources"), key) for box in pods.containers)
-        own += amount(mapping_at(pods.operated, "spec", "resources"), key)
-        return max([own, *(amount(mapping_at(box.spec, "resources"), key) for box in pods.init_containers)])
+        own = sum(amount(mapping_at(container.spec, "resources"), key) for container in workload.containers)
+        own += amount(mapping_at(workload.operated, "spec", "resources"), key)
+        return max(
+            [own, *(amount(mapping_at(container.spec, "resources"), key) for container in workload.init_containers)]
+        )
 
     return Size(total("cpu"), total("memory") / 2**30)
 
 
-def _left_over(servers: list[Workload], free: list[Size]) -> Workload | None:
+def _first_unschedulable(servers: list[Workload], free: list[Size]) -> Workload | None:
     """Put each pod on the emptiest node that admits it, as the scheduler does. Return the first that finds none."""
     placed: list[list[Workload]] = [[] for _ in free]
-    for pods in servers:
-        asked = _requested(pods)
-        for _ in range(pods.replicas):
-            roomy = [node for node, room in enumerate(free) if min(room.less(asked)) >= 0]
-            if not (possible := [node for node in roomy if _admits(placed[node], pods)]):
-                return pods
+    for workload in servers:
+        asked = _requested(workload)
+        for _ in range(workload.replicas):
+            roomy = [node for node, room in enumerate(free) if room.holds(asked)]
+            if not (possible := [node for node in roomy if _admits(placed[node], workload)]):
+                return workload
             chosen = max(possible, key=lambda node: (free[node], -len(placed[node])))
             free[chosen] = free[chosen].less(asked)
-            placed[chosen].append(pods)
+            placed[chosen].append(workload)
     return None
 
 
-def _admits(neighbours: list[Workload], pods: Workload) -> bool:
+def _admits(neighbours: list[Workload], workload: Workload) -> bool:
+    """Return whether spread constraints and anti-affinity allow one more pod on a node with these pods."""
     # The suite's node stays empty, and a spread over hosts counts it.
     spreads = [
-        one for one in mappings_at(pods.spec, "topologySpreadConstraints") if text_at(one, "topologyKey") == _HOST
+        one for one in mappings_at(workload.spec, "topologySpreadConstraints") if text_at(one, "topologyKey") == _HOST
     ]
     for spread in (one for one in spreads if text_at(one, "whenUnsatisfiable") != "ScheduleAnyway"):
-        if sum(_selects(pods, spread, other) for other in neighbours) >= int_at(spread, "maxSkew", default=1):
+        if sum(_selects(workload, spread, other) for other in neighbours) >= int_at(spread, "maxSkew", default=1):
             return False
-    return not any(_avoids(pods, other) or _avoids(other, pods) for other in set(neighbours))
+    return not any(_avoids(workload, other) or _avoids(other, workload) for other in set(neighbours))
 
 
-def _avoids(pods: Workload, other: Workload) -> bool:
-    if pods is other and text_at(pods.operated, "spec", "affinity", "podAntiAffinityType") == "required":
+def _avoids(workload: Workload, other: Workload) -> bool:
+    """Return whether the pods of a workload must not share a node with those of `other`."""
+    if workload is other and text_at(workload.operated, "spec", "affinity", "podAntiAffinityType") == "required":
         return True
-    return any(_selects(pods, term, other) for term in mappings_at(pods.spec, "affinity", "podAntiAffinity", REQUIRED))
+    return any(
+        _selects(workload, term, other) for term in mappings_at(workload.spec, "affinity", "podAntiAffinity", REQUIRED)
+    )
 
 
-def _selects(pods: Workload, term: dict[str, Any], other: Workload) -> bool:
-    is_near = other.namespace in (list_at(term, "namespaces") or [pods.namespace])
+def _selects(workload: Workload, term: dict[str, Any], other: Workload) -> bool:
+    """Return whether an affinity term or spread constraint of a workload matches the pods of `other`."""
+    is_near = other.namespace in (list_at(term, "namespaces") or [workload.namespace])
     return is_near and term.get("labelSelector") is not None and other.may_match(mapping_at(term, "labelSelector"))
 
 
 def labels(release: Release, count: int) -> list[dict[str, str]]:
     """Return the labels of each node: those that pods select, and a zone of its own for each key of a topology."""
     wanted: dict[str, list[str]] = {}
-    for pods in release.workloads:
-        for key, value in texts_at(pods.spec, "nodeSelector").items():
+    for workload in release.workloads:
+        for key, value in texts_at(workload.spec, "nodeSelector").items():
             wanted.setdefault(key, []).append(value)
-        for term in mappings_at(pods.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
+        for term in mappings_at(workload.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")[:1]:
             for one in (
                 one for one in mappings_at(term, "matchExpressions") if text_at(one, "operator") in ("In", "Exists")
             ):
                 wanted.setdefault(text_at(one, "key"), []).extend(map(as_text, list_at(one, "values")))
-        apart = mappings_at(pods.spec, "affinity", "podAntiAffinity", REQUIRED)
-        for one in (*apart, *mappings_at(pods.spec, "topologySpreadConstraints")):
+        apart = mappings_at(workload.spec, "affinity", "podAntiAffinity", REQUIRED)
+        for one in (*apart, *mappings_at(workload.spec, "topologySpreadConstraints")):
             wanted.setdefault(text_at(one, "topologyKey"), [])
     choices = {
         key: list(dict.fromkeys(values)) or [f"kind-{node + 1}" for node in range(count)]
@@ -170,11 +186,11 @@ def storage_classes(release: Release) -> list[str]:
 
 def arrange(api: Api, release: Release) -> Iterator[str]:
     """Open all nodes but the suite's to the chart's pods, and yield a sentence on each thing that is imitated."""
-    suites, others = nodes_by_use(api)
+    suite_nodes, others = nodes_by_use(api)
     chosen = labels(release, len(others))
-    for node, its in zip(others, chosen, strict=True):
-        _change(api, node, {"metadata": {"labels": its}, "spec": {"taints": None}})
-    for node in suites:
+    for node, node_labels in zip(others, chosen, strict=True):
+        _change(api, node, {"metadata": {"labels": node_labels}, "spec": {"taints": None}})
+    for node in suite_nodes:
         _change(api, node, {"spec": {"taints": [{"key": names.SUITE_NODE, "effect": "NoSchedule"}]}})
     if chosen[0]:
         yield f"kind's nodes got the labels that the chart asks for: {', '.join(chosen[0])}."

@@ -1,4 +1,8 @@
-"""Reads a chart and its prerequisites, and refuses what cannot work before anything is created."""
+"""The first step of `chaosblink run --chart`: renders the user's chart, and refuses one that cannot start.
+
+The user's options form a `Request`. `planned` applies the conformance rules for charts to the rendered objects, and
+returns a `Plan`. No cluster exists yet, so a mistake costs only seconds.
+"""
 
 from __future__ import annotations
 
@@ -72,15 +76,15 @@ class Plan:
 @contextmanager
 def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterator[Plan]:
     """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
-    _check_places(request.chart)
+    _check_namespace_and_folder(request.chart)
     manifests = {path.absolute(): _manifests(path) for path in request.manifests}
-    beside = [one for found in manifests.values() for one in found]
-    with reading.opened(request.chart, off, beside=beside) as (read, renderer, release):
+    prerequisites = [one for found in manifests.values() for one in found]
+    with reading.opened(request.chart, off, beside=prerequisites) as (read, renderer, release):
         _refuse_obstacles(read, request)
         assert release
         if not request.before_install:
-            whole = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
-            refuse(_unknown_kinds(release, [*beside, *whole]))
+            with_crds = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
+            refuse(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
         findings = {
@@ -105,16 +109,18 @@ def check_zitadel(plan: Plan, corrections: Json) -> None:
     releases = plan.release, Release([one for found in plan.manifests.values() for one in found])
     if any(secret.name == ACCOUNT for one in releases for secret in one.every(SECRET)):
         return
-    for box in (box for one in releases for box in one.of_kind("identity") if box.workload.replicas):
-        tag = _ZITADEL_RELEASE.search(text_at(box.spec, "image"))
+    for container in (
+        container for one in releases for container in one.of_kind("identity") if container.workload.replicas
+    ):
+        tag = _ZITADEL_RELEASE.search(text_at(container.spec, "image"))
         if tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
             raise PlatformError(
-                f"{box} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
+                f"{container} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
                 "or in a file for --platform name your own account in `identity.secret`, or write `identity: null`"
             )
 
 
-def _check_places(chart: Chart) -> None:
+def _check_namespace_and_folder(chart: Chart) -> None:
     if not re.fullmatch("[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", chart.namespace):
         raise PlatformError(f"--namespace {chart.namespace!r}: it takes up to 63 lower-case letters, digits and dashes")
     if chart.namespace == names.NAMESPACE or chart.namespace.startswith("kube-"):

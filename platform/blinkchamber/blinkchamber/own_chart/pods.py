@@ -1,4 +1,8 @@
-"""HTTP to a server's pod through the cluster's API. Finds out whether it speaks TLS, and which CA has signed for it."""
+"""Opens an HTTP client to a server in a pod, through a port forward of the Kubernetes API.
+
+The set-up of a user's Vault and ZITADEL uses this from outside the cluster. It finds out whether the server speaks TLS,
+and which CA has signed its certificate. A `Part` is an entry of a platform file, and a `Member` one of its pods.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +28,8 @@ HANDSHAKE_S = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Door:
-    """A port on this machine that leads to a server. `ca` is empty unless it speaks TLS."""
+class PodClient:
+    """An HTTP client, and the port on this machine that is forwarded to its server. `ca` is empty without TLS."""
 
     http: httpx.Client
     port: int
@@ -39,7 +43,7 @@ class Door:
 
 
 @contextmanager
-def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[Door]:
+def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[PodClient]:
     """Yield the way to a server, whose certificate may be for `host`.
 
     OSError while it does not listen; PlatformError if its CA is not found.
@@ -56,7 +60,7 @@ def opened(api: Api, part: Part, server: Member, host: str) -> Iterator[Door]:
             trust_env=False,
             event_hooks={"request": [lambda request: request.extensions.update(sni_hostname=host)]},
         ) as http:
-            yield Door(http, tunnel.port, ca, host)
+            yield PodClient(http, tunnel.port, ca, host)
 
 
 def _handshake(port: int, context: ssl.SSLContext, host: str | None = None) -> bytes | None:
@@ -116,11 +120,11 @@ def mounted(api: Api, server: Member) -> Iterator[str]:
     """Yield the values of the Secrets and ConfigMaps that a pod mounts; of each, the likely CAs first."""
     for volume in (server.pod or {})["spec"].get("volumes") or []:
         for source in (volume, *volume.get("projected", {}).get("sources", [])):
-            held: dict[str, str] = {}
+            values: dict[str, str] = {}
             with suppress(Missing):
                 if secret := source.get("secret"):
-                    found = api.secret(server.namespace, secret.get("secretName") or secret["name"])
-                    held = {key: value.decode(errors="replace") for key, value in found.items()}
+                    data = api.secret(server.namespace, secret.get("secretName") or secret["name"])
+                    values = {key: value.decode(errors="replace") for key, value in data.items()}
                 elif "configMap" in source:
-                    held = api.config_map(server.namespace, source["configMap"]["name"])
-            yield from (held[key] for key in sorted(held, key=lambda key: "ca" not in key))
+                    values = api.config_map(server.namespace, source["configMap"]["name"])
+            yield from (values[key] for key in sorted(values, key=lambda key: "ca" not in key))

@@ -1,4 +1,9 @@
-"""`chaosblink run --chart`: from a chart to one report, in a kind cluster that exists only meanwhile."""
+"""`chaosblink run --chart`: tests a user's own Helm chart in a temporary kind cluster, and writes one report.
+
+The steps: read the chart, create the cluster, install the chart, create accounts and a platform file for its servers,
+apply the conformance rules, and run the experiments. `corrections` are the keys of the user's --platform file, which
+override what BlinkChaos guesses about the servers.
+"""
 
 from __future__ import annotations
 
@@ -44,29 +49,33 @@ def run(
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
     run_folder.check_parent()
     corrections = _corrections(request.corrections)
-    off = reading.rules_off(request.corrections) if request.corrections and corrections.get(RULES_OFF) else {}
+    rules_off = reading.rules_off(request.corrections) if request.corrections and corrections.get(RULES_OFF) else {}
     cluster.fetch_helm()
-    with planned(request, off, progress) as plan:
+    with planned(request, rules_off, progress) as plan:
         check_zitadel(plan, corrections)
         faults.check_choice(options, plan, corrections)
         images, count = Images.of(plan), nodes.needed(plan.release, nodes.machine())
         chart = identity.identify(plan.renderer.pinned())
-        tested = {subject.VARIABLE: subject.current(Path(request.chart.source, "Chart.yaml")), SUMMARY_FOLLOWS: "1"}
-        place = (
+        variables = {subject.VARIABLE: subject.current(Path(request.chart.source, "Chart.yaml")), SUMMARY_FOLLOWS: "1"}
+        cluster_context = (
             cluster.existing(existing, images)
             if existing
             else cluster.created("chart", count + 1, images, keep, progress)
         )
-        with cluster.exported(tested), place as kind, installation(kind, plan, progress, keep or kind.is_new) as made:
+        with (
+            cluster.exported(variables),
+            cluster_context as kind,
+            installation(kind, plan, progress, keep or kind.is_new) as installed,
+        ):
             if kind.is_new:
-                made.note(*nodes.arrange(kind.api, plan.release))
-            made.note(*nodes.overbooked(plan.release, nodes.machine()))
-            file = _install(made, chart.name, corrections, progress)
+                installed.note(*nodes.arrange(kind.api, plan.release))
+            installed.note(*nodes.overbooked(plan.release, nodes.machine()))
+            file = _install(installed, chart.name, corrections, progress)
             if keep:
                 progress(f"to test it again: chaosblink run --context {kind.context} --platform {file}")
-            code, folders = _test(made, chart, file, options, earlier, progress)
+            code, folders = _test(installed, chart, file, options, earlier, progress)
             if code:
-                made.save_logs()
+                installed.save_logs()
     for folder in folders[:1]:
         print_table(folder)
         run_folder.conclude(folder)
@@ -75,64 +84,65 @@ def run(
 
 def _corrections(file: Path | None) -> Json:
     """Return the user's corrections. Their locustfile gets a whole path, because the platform file is elsewhere."""
-    found = read_corrections(file)
-    if file and isinstance(found.get(LOCUSTFILE), str):
-        found[LOCUSTFILE] = str(file.parent.absolute() / found[LOCUSTFILE])
-        locustfiles.files(Path(found[LOCUSTFILE]))
-    return found
+    corrections = read_corrections(file)
+    if file and isinstance(corrections.get(LOCUSTFILE), str):
+        corrections[LOCUSTFILE] = str(file.parent.absolute() / corrections[LOCUSTFILE])
+        locustfiles.files(Path(corrections[LOCUSTFILE]))
+    return corrections
 
 
 def _with_namespaces(corrections: Json, plan: Plan) -> Json:
     """Add the namespace of each kind of server that the chart puts outside the release's."""
-    found = dict(corrections)
-    for box in plan.release.servers:
-        places = {one.workload.namespace for one in plan.release.of_kind(box.kind)}
-        if plan.namespace not in places and (entry := found.get(box.kind, {})) is not None:
-            found[box.kind] = {"namespace": box.workload.namespace} | entry
-    return found
+    completed = dict(corrections)
+    for container in plan.release.servers:
+        namespaces = {one.workload.namespace for one in plan.release.of_kind(container.kind)}
+        if plan.namespace not in namespaces and (entry := completed.get(container.kind, {})) is not None:
+            completed[container.kind] = {"namespace": container.workload.namespace} | entry
+    return completed
 
 
-def _install(made: Installation, name: str, corrections: Json, progress: Progress) -> Path:
+def _install(installed: Installation, name: str, corrections: Json, progress: Progress) -> Path:
     """Install the chart, and return its platform file. Runs are compared only if their files have the same name."""
-    kind = made.kind
-    corrections = _with_namespaces(corrections, made.plan)
-    set_up = SetUp(kind.api, made.plan.namespace, corrections, progress, own_cluster=kind.is_new)
-    made.install(set_up)
-    made.admit_suite()
+    kind = installed.kind
+    corrections = _with_namespaces(corrections, installed.plan)
+    set_up = SetUp(kind.api, installed.plan.namespace, corrections, progress, own_cluster=kind.is_new)
+    installed.install(set_up)
+    installed.admit_suite()
     content = set_up.platform()
     write_private(file := kind.folder / f"{re.sub('[^a-z0-9]+', '-', name.lower())}.yaml", as_text(content).encode())
-    made.platform_file = as_text(path_keys.without_header_values(content))
+    installed.platform_file = as_text(path_keys.without_header_values(content))
     return file
 
 
 def _test(
-    made: Installation,
+    installed: Installation,
     chart: identity.ChartIdentity,
     file: Path,
     options: Options,
     earlier: Earlier,
     progress: Progress,
 ) -> tuple[int, list[Path]]:
+    """Apply the conformance rules and run the experiments; return the exit code and the run folders."""
     progress("allowing chaos")
-    faults.allow(made.kind, file, every_fault=True)
+    faults.allow(installed.kind, file, every_fault=True)
     progress("applying the conformance rules")
-    readiness = findings.conformance(made.kind.name, file)
+    readiness = findings.conformance(installed.kind.name, file)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
-    live = {one.rule for one in readiness.results if one.status != OFF}
-    warnings = [*made.notes, *(line for rule, line in made.plan.findings.items() if rule not in live)]
-    words = shlex.join(_words(made.plan.request))
-    found = findings.Findings(chart, readiness, warnings, f"chaosblink run {words}")
-    images = identity.images_of(made.watch.pods())
+    checked_live = {one.rule for one in readiness.results if one.status != OFF}
+    warnings = [*installed.notes, *(line for rule, line in installed.plan.findings.items() if rule not in checked_live)]
+    repeat_with = shlex.join(_repeating_options(installed.plan.request))
+    results = findings.Findings(chart, readiness, warnings, f"chaosblink run {repeat_with}")
+    images = identity.images_of(installed.watch.pods())
 
     def amend(folders: list[Path]) -> None:
         with suppress(PlatformError):  # the images from before the faults are known
-            images.extend(identity.images_of(made.watch.pods()))
-        found.add_to(folders, images)
+            images.extend(identity.images_of(installed.watch.pods()))
+        results.add_to(folders, images)
 
-    return faults.run(made.kind, file, options, progress, earlier, amend, words)
+    return faults.run(installed.kind, file, options, progress, earlier, amend, repeat_with)
 
 
-def _words(request: Request) -> Iterator[str]:
+def _repeating_options(request: Request) -> Iterator[str]:
     """Yield the options that repeat a request. Commands and the values of --set may hold secrets, and are left out."""
     chart = request.chart
     commands = {"--before-install": request.before_install, "--after-vault": request.after_vault}

@@ -1,4 +1,9 @@
-"""From an installed chart to a complete platform file: its servers, their accounts, an open Vault and test users."""
+"""Writes the platform file for servers that are installed in a cluster, and creates the accounts that it names.
+
+`chaosblink set-up` and `run --chart` use this. It guesses one entry for each product from the pods, as `describe` does,
+and lays the user's corrections (the keys of --platform FILE) over the guesses. It then creates a token in Vault and
+test users in ZITADEL, unless the user has supplied accounts. `content` is always the file's content so far.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +16,7 @@ import httpx
 import yaml
 
 from blinkchamber.own_chart import pods, stored_secrets, zitadel
-from blinkchamber.own_chart import vault as own_chart_vault
+from blinkchamber.own_chart import vault as vault_set_up
 from chaosblink import components
 from chaosblink.discovery import pods as inventory
 from chaosblink.discovery.labels import labels
@@ -63,7 +68,7 @@ class SetUp:
     def __init__(self, api: Api, namespace: str, corrections: Json, progress: Progress, *, own_cluster: bool) -> None:
         self._api, self._namespace, self._corrections = api, namespace, corrections
         self._progress, self._own_cluster = progress, own_cluster
-        self._vault: own_chart_vault.Vault | None = None
+        self._vault: vault_set_up.Vault | None = None
         self._is_zitadel = False
 
     def advance(self) -> None:
@@ -91,15 +96,15 @@ class SetUp:
     def changes(self) -> list[str]:
         """Return what `platform` would create, one line each; PlatformError if it cannot. Changes nothing."""
         content, lines = self._entries(), []
-        if self._is_ours(content, VAULT):
+        if self._creates_account(content, VAULT):
             vault = self._use_vault(content)
             vault.administrator()
-            mount = content[VAULT].get("mount", own_chart_vault.NAME)
+            mount = content[VAULT].get("mount", vault_set_up.NAME)
             lines.append(
-                f"in Vault: the KV engine {mount}, the policy {own_chart_vault.NAME}, and a token with that policy"
+                f"in Vault: the KV engine {mount}, the policy {vault_set_up.NAME}, and a token with that policy"
             )
-            lines.append(f"the Secret {vault.part.namespace}/{own_chart_vault.ACCOUNT}")
-        if self._is_ours(content, IDENTITY):
+            lines.append(f"the Secret {vault.part.namespace}/{vault_set_up.ACCOUNT}")
+        if self._creates_account(content, IDENTITY):
             part = _part(content, IDENTITY)
             lines.append(
                 f"in ZITADEL, as the administrator in {zitadel.administrator(self._api, part).source}: "
@@ -113,84 +118,84 @@ class SetUp:
     def platform(self) -> Json:
         """Create the missing accounts, and return the platform file's content with the corrections."""
         try:
-            content = self._completed()
+            content = self._content_with_accounts()
         except (OSError, httpx.HTTPError) as error:
             raise PlatformError(f"a server did not answer during its set-up ({error}); see its pods' logs") from None
         described.check(self._api, _checked(content))
         return content
 
-    def _completed(self) -> Json:
+    def _content_with_accounts(self) -> Json:
         if self._own_cluster and (early := self._find_vault()):
             early.wait_until_open(OPENS_WITHIN_S)  # only then does a Service lead to its leader
         content = self._entries(self._progress)
         if SENTINEL in content and "master" not in (self._corrections.get(SENTINEL) or {}):
-            content[SENTINEL] |= self._watched(_part(content, SENTINEL))
+            content[SENTINEL] |= self._sentinel_master(_part(content, SENTINEL))
         if VAULT in content:
             vault = self._use_vault(content)
-            account = vault.account() if self._is_ours(content, VAULT) else {}
+            account = vault.account() if self._creates_account(content, VAULT) else {}
             content[VAULT] = _merged(content[VAULT], account)
             if AFTER_START not in (self._corrections.get(VAULT) or {}) and (unsealing := vault.after_start()):
                 content[VAULT] = _merged(content[VAULT], unsealing)
                 content[RULES_OFF] = _UNSEALED_BY_US | content.get(RULES_OFF, {})
-        if self._is_ours(content, IDENTITY):
+        if self._creates_account(content, IDENTITY):
             part, knows_issuer = _part(content, IDENTITY), "issuer" in (self._corrections.get(IDENTITY) or {})
             content[IDENTITY] |= zitadel.set_up(self._api, part, zitadel.administrator(self._api, part), knows_issuer)
             self._progress(f"ZITADEL has {zitadel.USERS} test users, and one has logged in")
         return content
 
-    def _is_ours(self, content: Json, kind: str) -> bool:
-        """Return whether we make the account of an entry, in the Secret that `describe` asks the user to create."""
-        entry, own = content.get(kind, {}), f"chaosblink-{kind}"
-        if entry.get("secret") != own or (kind == IDENTITY and not self._is_zitadel):
+    def _creates_account(self, content: Json, product: str) -> bool:
+        """Return whether an entry names our default Secret, and the user has not created that Secret."""
+        entry, secret = content.get(product, {}), f"chaosblink-{product}"
+        if entry.get("secret") != secret or (product == IDENTITY and not self._is_zitadel):
             return False
-        return not stored_secrets.is_the_users(self._api, entry["namespace"], own)
+        return not stored_secrets.is_the_users(self._api, entry["namespace"], secret)
 
-    def _watched(self, sentinels: Part) -> Json:
+    def _sentinel_master(self, sentinels: Part) -> Json:
         """Return the master's name, if the Sentinels' mounted configuration has exactly one."""
         texts = [text for each in described.members(self._api, sentinels)[:1] for text in pods.mounted(self._api, each)]
         names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
         return {"master": names.pop()} if len(names) == 1 else {}
 
-    def _find_vault(self) -> own_chart_vault.Vault | None:
+    def _find_vault(self) -> vault_set_up.Vault | None:
         """Return the Vault, even if the corrections leave it out of the test: other servers may need it."""
         content = self._guessed({VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {})[0]
         return self._use_vault(content) if content.get(VAULT, {}).get("selector") else None
 
-    def _use_vault(self, content: Json) -> own_chart_vault.Vault:
+    def _use_vault(self, content: Json) -> vault_set_up.Vault:
         part = _part(content, VAULT)
-        self._vault = self._vault or own_chart_vault.Vault(self._api, part, self._progress, self._own_cluster)
+        self._vault = self._vault or vault_set_up.Vault(self._api, part, self._progress, self._own_cluster)
         self._vault.part = part
         return self._vault
 
-    def _entries(self, tell: Progress = lambda _: None) -> Json:
+    def _entries(self, progress: Progress = lambda _: None) -> Json:
         """Return the corrected entries that are complete; PlatformError if there are none."""
         content, left_out = self._guessed(self._corrections)
         for kind, why in left_out.items():
             del content[kind]
-            tell(f"warning: {kind} is not tested, because {why}; correct that in a file for --platform")
+            progress(f"warning: {kind} is not tested, because {why}; correct that in a file for --platform")
         if not (kinds := [kind for kind in content if kind not in NOT_SERVERS]):
             why = "".join(f"{kind} is left out, because {why}; " for kind, why in left_out.items())
             raise PlatformError(
                 f"no servers to test were found in the namespace {self._namespace}; {why}name them with --platform FILE"
             )
         _checked(content)
-        tell(f"found {', '.join(kinds)}")
+        progress(f"found {', '.join(kinds)}")
         return content
 
     def _guessed(self, corrections: Json) -> tuple[Json, dict[str, str]]:
-        """Return the corrected entries, and why some of them cannot be used."""
+        """Return the guessed entries with the corrections, and the reason for each one that cannot be tested."""
         corrected = {kind: entry or {} for kind, entry in corrections.items() if kind not in NOT_SERVERS}
-        places = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
-        found = [
+        namespaces = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
+        discovered = [
             each
-            for place in sorted(places)
-            for each in inventory.servers_below(self._api, f"{CORE}/namespaces/{place}")
+            for namespace in sorted(namespaces)
+            for each in inventory.servers_below(self._api, f"{CORE}/namespaces/{namespace}")
         ]
-        found = [each for each in found if self._fits(each, corrected.get(each.kind, {}))]
+        discovered = [each for each in discovered if self._fits(each, corrected.get(each.kind, {}))]
         guesses: Json = {}
         left_out: dict[str, str] = {}
-        for each, why in sorted(inventory.with_reasons_to_omit(found), key=lambda judged: bool(judged[1])):
-            if each.kind not in guesses and (not why or each in found or corrected.get(each.kind)):
+        for each, why in sorted(inventory.with_reasons_to_omit(discovered), key=lambda judged: bool(judged[1])):
+            if each.kind not in guesses and (not why or each in discovered or corrected.get(each.kind)):
                 guesses[each.kind] = _entry(each)
                 left_out |= {each.kind: why} if why and each.kind not in corrected else {}
                 if each.kind == IDENTITY:
@@ -199,22 +204,22 @@ class SetUp:
             guesses[kind].pop("keys", None)  # they are those of another Secret
         content = _merged(guesses, corrections)
         for kind in (each for each in corrected if each in content):
-            usual = {"secret": own_chart_vault.ACCOUNT} if kind == VAULT else {}
+            usual = {"secret": vault_set_up.ACCOUNT} if kind == VAULT else {}
             content[kind] = {"namespace": self._namespace} | usual | content[kind]
         return content, left_out
 
     def _fits(self, found: PodGroup, corrected: Json) -> bool:
         """Return whether these servers may be the ones that a correction means."""
-        is_there = found.namespace == (corrected.get("namespace") or self._namespace)
+        in_namespace = found.namespace == (corrected.get("namespace") or self._namespace)
         selector = str(corrected.get("selector") or "")
-        return is_there and (not selector or selects(selector, labels(found.pods[0])))
+        return in_namespace and (not selector or selects(selector, labels(found.pods[0])))
 
 
 def _entry(found: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
-    entry, own = inventory.proposed_entry(found), f"chaosblink-{found.kind}"
-    is_needless = not components.entry_of(found.kind).needs_account and own not in (found.around.secrets or ())
-    return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", own))}
+    entry, secret = inventory.proposed_entry(found), f"chaosblink-{found.kind}"
+    is_needless = not components.entry_of(found.kind).needs_account and secret not in (found.around.secrets or ())
+    return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
 
 
 def _checked(content: Json) -> Parts:

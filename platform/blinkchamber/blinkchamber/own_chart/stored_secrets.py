@@ -1,4 +1,8 @@
-"""The Secrets in which the set-up keeps keys and accounts."""
+"""Reads and writes the Kubernetes Secrets in which `set-up` keeps the keys and accounts that it has created.
+
+Next to a token, a Secret holds the platform file's entry for the servers that issued it. With that, `disallow` can find
+them again and revoke the token.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +14,11 @@ from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.kubernetes.api import CORE, Api, Missing
 
 OURS = {"app.kubernetes.io/managed-by": "chaosblink"}
+"""The label of the Secrets that the set-up has created."""
 SERVERS = "servers.json"
 """The key beside a token that says which servers have issued it."""
-_FINDING = ("namespace", "selector", "container", "port", "service", "host", "issuer", "secret", "keys")
+_LOCATING_KEYS = ("namespace", "selector", "container", "port", "service", "host", "issuer", "secret", "keys")
+"""The keys of an entry that are needed to reach its servers."""
 
 
 def read(api: Api, namespace: str, name: str) -> dict[str, str]:
@@ -32,13 +38,15 @@ def store(api: Api, namespace: str, name: str, values: dict[str, str]) -> None:
 def issued_by(part: Part, **more: str) -> dict[str, str]:
     """Return the value with which `issuer_of` finds an entry's servers again."""
     return {
-        SERVERS: json.dumps({part.kind: {key: part.written[key] for key in _FINDING if key in part.written} | more})
+        SERVERS: json.dumps(
+            {part.kind: {key: part.written[key] for key in _LOCATING_KEYS if key in part.written} | more}
+        )
     }
 
 
-def issuer_of(held: dict[str, str]) -> Part:
+def issuer_of(values: dict[str, str]) -> Part:
     """Return the entry of the servers that have issued the token among a Secret's values."""
-    [part] = Parts(json.loads(held[SERVERS])).values()
+    [part] = Parts(json.loads(values[SERVERS])).values()
     return part
 
 

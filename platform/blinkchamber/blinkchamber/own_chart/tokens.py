@@ -1,4 +1,4 @@
-"""Revokes the tokens that `set-up` has created, wherever a cluster has their Secrets."""
+"""For `chaosblink disallow`: revokes the tokens that `set-up` has created in a cluster's Vault and ZITADEL."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def revoke(api: Api, progress: Callable[[str], None]) -> None:
     problems = []
     for name, keys in _KEYS.items():
         for namespace in _namespaces(api, name, progress):
-            held, token = stored_secrets.read(api, namespace, name), f"the token in the Secret {namespace}/{name}"
-            if keys[0] not in held:
+            values, token = stored_secrets.read(api, namespace, name), f"the token in the Secret {namespace}/{name}"
+            if keys[0] not in values:
                 continue
-            if stored_secrets.SERVERS not in held:
+            if stored_secrets.SERVERS not in values:
                 progress(f"warning: {token} cannot be revoked from here; revoke it yourself, or let it expire")
                 continue
             try:
-                _revoke(api, name, held, progress)
+                _revoke(api, name, values, progress)
             except (PlatformError, OSError, httpx.HTTPError) as error:
                 step = "repeat this command, or delete that Secret if its servers are gone"
                 problems.append(f"{token} was not revoked: {one_line(error)}; {step}")
@@ -47,9 +47,9 @@ def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[st
         return []
 
 
-def _revoke(api: Api, name: str, held: dict[str, str], progress: Callable[[str], None]) -> None:
-    part = stored_secrets.issuer_of(held)
+def _revoke(api: Api, name: str, values: dict[str, str], progress: Callable[[str], None]) -> None:
+    part = stored_secrets.issuer_of(values)
     if name == zitadel.ACCOUNT:
-        zitadel.revoke(api, part, held)
+        zitadel.revoke(api, part, values)
     else:
-        vault.Vault(api, part, progress, own_cluster=False).revoke(held["token"])
+        vault.Vault(api, part, progress, own_cluster=False).revoke(values["token"])

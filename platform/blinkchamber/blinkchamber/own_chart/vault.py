@@ -1,6 +1,7 @@
-"""Initialises and unseals a chart's Vault or OpenBao, and gives the suite's clients an engine and a token.
+"""Initialises and unseals the Vault or OpenBao of a user's chart, and gives the suite's clients an engine and a token.
 
-Keys and tokens travel only in the bodies and headers of requests, and rest in Secrets.
+A Vault is open when it has a leader and every server is unsealed. Pods start one by one, so the installation calls
+`advance` repeatedly until then. Keys and tokens travel only in requests' bodies and headers, and are kept in Secrets.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ import httpx
 import tenacity
 
 from blinkchamber.own_chart import pods, stored_secrets
-from blinkchamber.own_chart.pods import Door
+from blinkchamber.own_chart.pods import PodClient
 from chaosblink.components.entry import CA
 from chaosblink.instances import PlatformError, authority
 from chaosblink.platforms.file.place_keys import AFTER_START, AFTER_START_INPUT
@@ -42,6 +43,7 @@ TOKEN_KEYS = ("token", ADMIN_TOKEN)
 JOINS_WITHIN_S = 120.0
 """Seconds in which a server must join the leader."""
 STEP_S = 60.0
+"""Seconds for a leader to appear or to become ready, and for new servers to become voters."""
 TOKEN_TTL = "168h"
 POLICY = """
 path "MOUNT/data/chaos/*" { capabilities = ["create"] }
@@ -56,7 +58,7 @@ path "auth/token/revoke-self" { capabilities = ["update"] }
 """The clients write below chaos/, and the conformance rules read the rest."""
 
 
-def _may_pass(error: BaseException) -> bool:
+def _is_transient(error: BaseException) -> bool:
     """Return whether a change of the leader explains an error. On a busy machine, a new Vault has some."""
     is_unavailable = isinstance(error, Answered) and not 400 <= error.status < 500
     return is_unavailable or isinstance(error, OSError | httpx.HTTPError)
@@ -71,57 +73,63 @@ class Vault:
         """Why it is not open; empty once it has a leader and every server is unsealed."""
         self._leader: Member | None = None
         self._unsaved: dict[str, dict[str, str]] = {}
-        self._outside_since: dict[str, float] = {}
-        self._open_lives: list[Any] = []
+        self._unjoined_since: dict[str, float] = {}
+        self._open_containers: list[Any] = []
+        """The states of the containers when Vault was last open. While they stay the same, nothing is to be done."""
 
     def advance(self) -> None:
         """Take the steps that are possible now; PlatformError only if waiting cannot help."""
         servers = described.members(self._api, self.part)
-        lives = [(each.instance, (each.container or {}).get("state")) for each in servers]
-        if not servers or lives == self._open_lives:
+        containers = [(each.instance, (each.container or {}).get("state")) for each in servers]
+        if not servers or containers == self._open_containers:
             return
         self._save()
-        seals, self._leader = {}, None
-        for server in servers:
-            with suppress(OSError, httpx.HTTPError, Answered), self._door(server) as door:
-                seals[server.instance.name] = _ask(door, "GET", "sys/seal-status")
-                if not seals[server.instance.name]["sealed"] and _leads(door):
-                    self._leader = server
+        seals = self._read_seals(servers)
         is_new = len(seals) == len(servers) and not any(seal["initialized"] for seal in seals.values())
-        lacks = []
+        problems = []
         for server in servers:
             if (seal := seals.get(server.instance.name)) is None:
-                lacks.append(f"{server.instance.name} does not answer")
+                problems.append(f"{server.instance.name} does not answer")
             elif seal["sealed"]:
-                lacks.append(f"{server.instance.name} is {'sealed' if seal['initialized'] else 'not initialised'}")
+                problems.append(f"{server.instance.name} is {'sealed' if seal['initialized'] else 'not initialised'}")
                 try:
                     self._open(server, seal, is_first=is_new and server is servers[0])
                 except (OSError, httpx.HTTPError, Answered) as error:
-                    lacks[-1] += f" ({error})"
-        self.waits_for = ", ".join(lacks) or ("" if self._leader else "no server leads")
+                    problems[-1] += f" ({error})"
+        self.waits_for = ", ".join(problems) or ("" if self._leader else "no server leads")
         if not self.waits_for:
-            self._outside_since.clear()
-        self._open_lives = [] if self.waits_for else lives
+            self._unjoined_since.clear()
+        self._open_containers = [] if self.waits_for else containers
+
+    def _read_seals(self, servers: list[Member]) -> dict[str, Json]:
+        """Return the seal status of each server that answers, by its name, and note which one leads."""
+        seals, self._leader = {}, None
+        for server in servers:
+            with suppress(OSError, httpx.HTTPError, Answered), self._connect(server) as client:
+                seals[server.instance.name] = _ask(client, "GET", "sys/seal-status")
+                if not seals[server.instance.name]["sealed"] and _leads(client):
+                    self._leader = server
+        return seals
 
     def _open(self, server: Member, seal: Json, is_first: bool) -> None:
         """Initialise, join or unseal a sealed server."""
         if not self._own_cluster:
             return
-        with self._door(server) as door:
+        with self._connect(server) as client:
             if is_first and not self._secret(ROOT, "token"):
-                self._initialise(door, seal)
+                self._initialise(client, seal)
                 self._progress(f"initialised Vault; its keys are in the Secrets {ROOT} and {UNSEAL}")
-            elif not seal["initialized"] and not (self._leader and self._join(server, door, self._leader, seal)):
+            elif not seal["initialized"] and not (self._leader and self._join(server, client, self._leader, seal)):
                 return
             for key in self._secret(UNSEAL, "keys").split() if seal_type(seal) == "shamir" else ():
-                _ask(door, "PUT", "sys/unseal", {"key": key})
+                _ask(client, "PUT", "sys/unseal", {"key": key})
 
-    def _initialise(self, door: Door, seal: Json) -> None:
+    def _initialise(self, client: PodClient, seal: Json) -> None:
         kind = "secret" if seal_type(seal) == "shamir" else "recovery"
-        made = _ask(door, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
-        self._unsaved = {ROOT: {"token": made["root_token"]}}
+        answer = _ask(client, "PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1})
+        self._unsaved = {ROOT: {"token": answer["root_token"]}}
         if kind == "secret":
-            self._unsaved[UNSEAL] = {"keys": "\n".join(made["keys_base64"])}
+            self._unsaved[UNSEAL] = {"keys": "\n".join(answer["keys_base64"])}
         self._save()
 
     def _save(self) -> None:
@@ -130,9 +138,9 @@ class Vault:
             stored_secrets.store(self._api, self.part.namespace, name, values)
         self._unsaved = {}
 
-    def _join(self, server: Member, door: Door, leader: Member, seal: Json) -> bool:
+    def _join(self, server: Member, client: PodClient, leader: Member, seal: Json) -> bool:
         """Join a server to the leader, unless its configuration does that. Return whether it may be unsealed now."""
-        name, since = server.instance.name, self._outside_since.setdefault(server.instance.name, time.monotonic())
+        name, since = server.instance.name, self._unjoined_since.setdefault(server.instance.name, time.monotonic())
         is_raft = seal.get("storage_type") == "raft"
         by_itself = not is_raft or any("retry_join" in text for text in pods.mounted(self._api, server))
         if time.monotonic() - since > JOINS_WITHIN_S:
@@ -140,10 +148,10 @@ class Vault:
             raise PlatformError(f"{name} has not joined Vault within {JOINS_WITHIN_S:g} s; check its log and {look_at}")
         if by_itself:
             return is_raft  # with a Shamir seal, some versions call themselves initialised only after the key
-        with self._door(leader) as its:
-            address = f"{its.scheme}://{authority(leader.instance.address, leader.instance.port)}"
-            trust = {"leader_ca_cert": its.ca, "leader_tls_servername": its.host} if its.ca else {}
-        _ask(door, "POST", "sys/storage/raft/join", {"leader_api_addr": address, **trust})
+        with self._connect(leader) as at_leader:
+            address = f"{at_leader.scheme}://{authority(leader.instance.address, leader.instance.port)}"
+            trust = {"leader_ca_cert": at_leader.ca, "leader_tls_servername": at_leader.host} if at_leader.ca else {}
+        _ask(client, "POST", "sys/storage/raft/join", {"leader_api_addr": address, **trust})
         self._progress(f"joined {name} to Vault, because it has no retry_join")
         return True
 
@@ -151,8 +159,8 @@ class Vault:
         """Advance until it is open; PlatformError says what it lacks."""
         failures: list[PlatformError] = []
 
-        def over() -> bool:
-            self._open_lives = []  # the leader may have changed
+        def is_decided() -> bool:
+            self._open_containers = []  # the leader may have changed
             try:
                 self.advance()
             except PlatformError as error:
@@ -162,7 +170,7 @@ class Vault:
             return not self.waits_for
 
         with suppress(Timeout):
-            until(over, within, "Vault is open", every=1.0)
+            until(is_decided, within, "Vault is open", every=1.0)
         if failures:
             raise failures[0]
         if self.waits_for:
@@ -172,15 +180,15 @@ class Vault:
     @contextmanager
     def variables(self) -> Iterator[dict[str, str]]:
         """Yield the variables with which Vault's own command reaches the leader as its administrator."""
-        with self._at_leader() as door, tempfile.TemporaryDirectory() as folder:
-            found = {"ADDR": str(door.http.base_url).rstrip("/"), "TOKEN": self.administrator()}
-            if door.ca:
-                Path(folder, CA).write_text(door.ca, encoding="ascii")
-                found |= {"CACERT": str(Path(folder, CA)), "TLS_SERVER_NAME": door.host}
-            yield {f"{product}_{name}": value for product in ("VAULT", "BAO") for name, value in found.items()}
+        with self._at_leader() as client, tempfile.TemporaryDirectory() as folder:
+            variables = {"ADDR": str(client.http.base_url).rstrip("/"), "TOKEN": self.administrator()}
+            if client.ca:
+                Path(folder, CA).write_text(client.ca, encoding="ascii")
+                variables |= {"CACERT": str(Path(folder, CA)), "TLS_SERVER_NAME": client.host}
+            yield {f"{product}_{name}": value for product in ("VAULT", "BAO") for name, value in variables.items()}
 
     @tenacity.retry(
-        retry=tenacity.retry_if_exception(_may_pass),
+        retry=tenacity.retry_if_exception(_is_transient),
         stop=tenacity.stop_after_attempt(4),
         wait=tenacity.wait_fixed(2),
         reraise=True,
@@ -188,33 +196,37 @@ class Vault:
     def account(self) -> Json:
         """Create the engine, the policy and a token; return the entry's keys for them."""
         mount, token = self.part.written.get("mount", NAME), self.administrator()
-        with self._at_leader() as door:
-            if f"{mount}/" not in _ask(door, "GET", "sys/mounts", token=token)["data"]:
-                _ask(door, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
-            _ask(door, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
+        with self._at_leader() as client:
+            if f"{mount}/" not in _ask(client, "GET", "sys/mounts", token=token)["data"]:
+                _ask(client, "POST", f"sys/mounts/{mount}", {"type": "kv", "options": {"version": "2"}}, token)
+            _ask(client, "PUT", f"sys/policies/acl/{NAME}", {"policy": POLICY.replace("MOUNT", mount)}, token)
             if earlier := self._secret(ACCOUNT, "token"):
-                _revoke(door, earlier)  # once it is replaced, `disallow` could not find it
+                _revoke(client, earlier)  # once it is replaced, `disallow` could not find it
             wanted = {"policies": [NAME], "ttl": TOKEN_TTL, "display_name": NAME}
-            own = _ask(door, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
-            values = {"token": own, **({CA: door.ca} if door.ca else {}), **stored_secrets.issued_by(self.part)}
-            if _ask(door, "GET", "sys/seal-status").get("storage_type") == "raft":
-                values[ADMIN_TOKEN] = own
-                self._until_all_vote(door, own)
+            client_token = _ask(client, "POST", "auth/token/create-orphan", wanted, token)["auth"]["client_token"]
+            values = {
+                "token": client_token,
+                **({CA: client.ca} if client.ca else {}),
+                **stored_secrets.issued_by(self.part),
+            }
+            if _ask(client, "GET", "sys/seal-status").get("storage_type") == "raft":
+                values[ADMIN_TOKEN] = client_token
+                self._until_all_vote(client, client_token)
         stored_secrets.store(self._api, self.part.namespace, ACCOUNT, values)
         self._progress(f"Vault has the engine {mount}, and the Secret {ACCOUNT} has a token for it")
-        return {"secret": ACCOUNT, "mount": mount, **({"host": door.host} if door.ca else {})}
+        return {"secret": ACCOUNT, "mount": mount, **({"host": client.host} if client.ca else {})}
 
     def revoke(self, token: str) -> None:
         """Revoke the clients' token. That needs no administrator."""
-        with self._at_leader() as door:
-            _revoke(door, token)
+        with self._at_leader() as client:
+            _revoke(client, token)
 
-    def _until_all_vote(self, door: Door, token: str) -> None:
+    def _until_all_vote(self, client: PodClient, token: str) -> None:
         """Give autopilot the time to promote new servers. If it does not, conformance says so."""
 
         def all_vote() -> bool:
-            state = _ask(door, "GET", "sys/storage/raft/autopilot/state", token=token)["data"]
-            return bool(state["healthy"]) and len(state["voters"]) >= len(self._open_lives)
+            state = _ask(client, "GET", "sys/storage/raft/autopilot/state", token=token)["data"]
+            return bool(state["healthy"]) and len(state["voters"]) >= len(self._open_containers)
 
         with suppress(Timeout):
             until(all_vote, STEP_S if self._own_cluster else 0, "every server votes", every=1.0)
@@ -223,26 +235,26 @@ class Vault:
         """Return the entry's keys that unseal a restarted server; none if there is no Secret with unseal keys."""
         if not self._secret(UNSEAL, "keys"):
             return {}
-        with self._at_leader() as door:
+        with self._at_leader() as client:
             assert self._leader
-            place = (self._leader.namespace, self._leader.instance.name, self._leader.box)
-        program = output_of(self._api, place, ["sh", "-c", "command -v bao || command -v vault"]).strip()
+            container = (self._leader.namespace, self._leader.instance.name, self._leader.box)
+        program = output_of(self._api, container, ["sh", "-c", "command -v bao || command -v vault"]).strip()
         # It talks to its own pod, whose address no certificate has.
-        write = f"{program} write -address={door.scheme}://{{address}}{' -tls-skip-verify' if door.ca else ''}"
+        write = f"{program} write -address={client.scheme}://{{address}}{' -tls-skip-verify' if client.ca else ''}"
         script = f'while read -r key; do printf %s "$key" | {write} sys/unseal key=- || exit; done'
         self._progress("Vault has a Shamir seal, so the suite unseals each server that restarts")
         return {AFTER_START: shlex.join(["sh", "-c", script]), "keys": {AFTER_START_INPUT: f"{UNSEAL}/keys"}}
 
     @contextmanager
-    def _at_leader(self) -> Iterator[Door]:
+    def _at_leader(self) -> Iterator[PodClient]:
         self.wait_until_open(STEP_S if self._own_cluster else 0)
         assert self._leader
-        with self._door(self._leader) as door:
+        with self._connect(self._leader) as client:
             # A new leader refuses requests until it has loaded its engines.
-            require(lambda: door.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5)
-            yield door
+            require(lambda: client.http.get("/v1/sys/health").status_code == 200, STEP_S, "Vault's leader works", 0.5)
+            yield client
 
-    def _door(self, server: Member) -> AbstractContextManager[Door]:
+    def _connect(self, server: Member) -> AbstractContextManager[PodClient]:
         host = self.part.written.get("host") or f"{self.part.service_name}.{self.part.namespace}.svc"
         return pods.opened(self._api, self.part, server, host)
 
@@ -259,21 +271,21 @@ class Vault:
         return stored_secrets.read(self._api, self.part.namespace, name).get(key, "")
 
 
-def _revoke(door: Door, token: str) -> None:
+def _revoke(client: PodClient, token: str) -> None:
     try:
-        _ask(door, "POST", "auth/token/revoke-self", token=token)
+        _ask(client, "POST", "auth/token/revoke-self", token=token)
     except Answered as refusal:
         if refusal.status != httpx.codes.FORBIDDEN:  # that is the answer to a token that is invalid already
             raise
 
 
-def _leads(door: Door) -> bool:
+def _leads(client: PodClient) -> bool:
     """Return whether an unsealed server takes writes. One whose storage has no HA always does."""
-    said = _ask(door, "GET", "sys/leader")
-    return bool(said.get("is_self") or not said.get("ha_enabled"))
+    answer = _ask(client, "GET", "sys/leader")
+    return bool(answer.get("is_self") or not answer.get("ha_enabled"))
 
 
-def _ask(door: Door, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
+def _ask(client: PodClient, method: str, path: str, body: Json | None = None, token: str = "") -> Json:
     headers = {"x-vault-token": token} if token else {}
-    answer = accepted(door.http.request(method, f"/v1/{path}", json=body, headers=headers))
+    answer = accepted(client.http.request(method, f"/v1/{path}", json=body, headers=headers))
     return dict(answer.json()) if answer.content else {}

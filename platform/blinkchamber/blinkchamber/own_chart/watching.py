@@ -1,4 +1,8 @@
-"""Watches an installation: shows what it waits for, gives up when it is stuck, and saves the logs."""
+"""Watches the installation of a user's chart: shows what it waits for, gives up when it is stuck, and saves the logs.
+
+Kubernetes retries for ever, and a crash often ends once another pod is up. So a trouble (obstacles.py) ends the
+installation only after a time without any progress, which `TROUBLES` has for each kind.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ SYSTEM = ("kube-system", "local-path-storage", names.NAMESPACE)
 STUCK_AFTER_S = 600
 """Seconds without progress after which any installation is given up. Kubernetes pauses up to 360 s between retries."""
 WHILE_A_JOB_RUNS_S = 240
-"""The same with a trouble, if a Job that may cure it is at work."""
+"""Seconds without progress for which a trouble may last while a Job that may cure it is running."""
 TROUBLES = {
     Why.FAILED: (0, "correct it"),
     Why.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
@@ -38,7 +42,12 @@ TROUBLES = {
 """For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
 _PLAIN = re.compile("(?i)(user(name)?|dbname|database|host|port|mount|issuer)$")
 """Keys of Secrets whose values are names. Removing those would garble the names of pods."""
-_SHOWN_EVERY_S, _SHOWN, _LOG_LINES, _TAIL = 10, 6, 1000, 15
+_SHOWN_EVERY_S = 10
+"""Seconds between two lines on what is awaited. An unchanged line is repeated six times less often."""
+_SHOWN = 6
+"""The most objects that a line or an error names."""
+_LOG_LINES, _TAIL = 1000, 15
+"""Lines of a container's log that are saved, and that an error shows."""
 
 
 class Watch:
@@ -53,10 +62,10 @@ class Watch:
     ) -> None:
         self._api, self._namespaces, self._progress, self._clock = api, namespaces, progress, clock
         self._reached: set[str] = set()
-        self._named: set[tuple[str, Why]] = set()
+        self._reported: set[tuple[str, Why]] = set()
         self._started: dict[str, int] = {}
         """How many attempts of each crashing pod had started at the last progress."""
-        self._moved, self._shown = clock(), (-float("inf"), "")
+        self._last_progress, self._shown = clock(), (-float("inf"), "")
 
     def listed(self, root: str, resource: str, **query: Any) -> list[Json]:
         """Return the objects of one kind in the watched namespaces."""
@@ -76,7 +85,7 @@ class Watch:
 
     def moved(self) -> None:
         """Note progress that the cluster's objects do not show."""
-        self._moved = self._clock()
+        self._last_progress = self._clock()
         self._started.clear()
 
     def is_done(self, seen: Snapshot, also: Collection[Awaited] = ()) -> bool:
@@ -86,10 +95,10 @@ class Watch:
             self.moved()
         awaited = [*seen.awaited(), *also]
         troubles = [one for one in awaited if one.why.is_trouble]
-        for one in (one for one in troubles if TROUBLES[one.why][0] and (one.name, one.why) not in self._named):
-            self._named.add((one.name, one.why))
+        for one in (one for one in troubles if TROUBLES[one.why][0] and (one.name, one.why) not in self._reported):
+            self._reported.add((one.name, one.why))
             self._progress(f"not ready yet, Kubernetes retries: {without_secrets(str(one))}")
-        idle = self._clock() - self._moved
+        idle = self._clock() - self._last_progress
         retried = [one for one in troubles if self._was_retried(one) or idle >= STUCK_AFTER_S]
         if lasting := [one for one in retried if idle >= _patience(one.why, {other.why for other in awaited})]:
             raise self.failure(f"the chart does not start; {TROUBLES[lasting[0].why][1]}", lasting)
@@ -108,34 +117,34 @@ class Watch:
     def _show(self, awaited: list[Awaited]) -> None:
         shown = [one.name.rpartition("/")[2] for one in awaited]
         line = ", ".join(shown[:_SHOWN]) + (f" and {len(shown) - _SHOWN} more" if shown[_SHOWN:] else "")
-        at, before = self._shown
-        if line and self._clock() - at >= _SHOWN_EVERY_S * (6 if line == before else 1):
+        shown_at, shown_line = self._shown
+        if line and self._clock() - shown_at >= _SHOWN_EVERY_S * (6 if line == shown_line else 1):
             self._shown = self._clock(), line
             self._progress(f"waiting for {line}")
 
     def failure(self, headline: str, causes: list[Awaited]) -> PlatformError:
         """Return an error that lists the causes, and has the end of the first one's log."""
-        known = self.secrets()
-        error = PlatformError(without_secrets("\n  ".join([headline, *map(str, causes[:_SHOWN])]), known))
+        secret_values = self.secrets()
+        error = PlatformError(without_secrets("\n  ".join([headline, *map(str, causes[:_SHOWN])]), secret_values))
         if container := next((one.container for one in causes if one.container), None):
             log = self._log(*container, _TAIL, previous=True) or self._log(*container, _TAIL)
-            error.log_tail = without_secrets(log, known)
+            error.log_tail = without_secrets(log, secret_values)
         return error
 
     def secrets(self) -> set[str]:
         """Return the values of the Secrets, so that they can be removed from what is shown."""
-        found: set[str] = set()
+        values: set[str] = set()
         with suppress(PlatformError):
             for one in self.listed(CORE, "secrets", fieldSelector="type!=helm.sh/release.v1"):
-                held = self._api.secret(one["metadata"]["namespace"], one["metadata"]["name"])
-                found |= {
-                    value.decode(errors="replace").strip() for key, value in held.items() if not _PLAIN.search(key)
+                data = self._api.secret(one["metadata"]["namespace"], one["metadata"]["name"])
+                values |= {
+                    value.decode(errors="replace").strip() for key, value in data.items() if not _PLAIN.search(key)
                 }
-        return {value for value in found if len(value) >= SHORTEST}
+        return {value for value in values if len(value) >= SHORTEST}
 
     def save(self, folder: Path) -> None:
         """Write the pods' states, the events and the end of each container's log, all without secrets."""
-        known, pods = self.secrets(), self.pods()
+        secret_values, pods = self.secrets(), self.pods()
         texts = {
             "pods.txt": [
                 f"{text_at(pod, 'metadata', 'name')}: ready" if ready(pod) else why_not_ready(pod) for pod in pods
@@ -146,17 +155,17 @@ class Watch:
             ],
         }
         for pod in pods:
-            for box in (
+            for container in (
                 *mappings_at(pod, "status", "initContainerStatuses"),
                 *mappings_at(pod, "status", "containerStatuses"),
             ):
-                place = pod["metadata"]["namespace"], pod["metadata"]["name"], box["name"]
-                earlier = self._log(*place, _LOG_LINES, previous=True) if box["restartCount"] else ""
-                texts[f"{'_'.join(place)}.log"] = [earlier, self._log(*place, _LOG_LINES)]
+                source = pod["metadata"]["namespace"], pod["metadata"]["name"], container["name"]
+                earlier = self._log(*source, _LOG_LINES, previous=True) if container["restartCount"] else ""
+                texts[f"{'_'.join(source)}.log"] = [earlier, self._log(*source, _LOG_LINES)]
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for name, lines in texts.items():
             if content := "\n".join(filter(None, lines)):
-                write_private(folder / name, f"{without_secrets(content, known)}\n".encode())
+                write_private(folder / name, f"{without_secrets(content, secret_values)}\n".encode())
 
     def _log(self, namespace: str, pod: str, container: str, lines: int, previous: bool = False) -> str:
         try:

@@ -1,4 +1,8 @@
-"""Finds the administrator of a chart's ZITADEL, and creates the application and the test users with its token."""
+"""Creates the suite's application and test users in the ZITADEL of a user's chart, and stores their account.
+
+That needs an administrator's token or key, which is looked for in the namespace's Secrets and in ZITADEL's pods.
+A `Part` is the entry `identity` of the platform file.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,7 @@ TOKEN_KEYS = ("login_client_token", zitadel_setup.TOKEN_ID)
 USERS = USERS_AT_ZITADEL
 TOKEN_DAYS = 7
 STEP_S = 120.0
+"""Seconds for each step of the set-up."""
 TOKEN_FILES = ("ZITADEL_FIRSTINSTANCE_PATPATH", "ADMIN_TOKEN_FILE")
 """The variables that name the file in which ZITADEL or its stand-in leaves the first administrator's token."""
 NO_ADMINISTRATOR = (
@@ -44,7 +49,9 @@ NO_ADMINISTRATOR = (
     "or store a token of a user with the role IAM_OWNER as `pat` in the Secret iam-admin-pat"
 )
 _COST = re.compile(r"(?:BCRYPT_COST|PASSWORDHASHER_HASHER_COST|PasswordHasher(?s:.{0,200}?)\bCost)\W+([4-9]|[12]\d)\b")
+"""Finds the bcrypt cost in a variable or a configuration file of ZITADEL or its stand-in."""
 _DEFAULT_COST = "14"
+"""ZITADEL's own default."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,8 +86,8 @@ def _in_secrets(api: Api, namespace: str) -> Iterator[Administrator]:
 
 def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
     for server in described.members(api, part):
-        box = next(each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.box)
-        for file in (each.get("value") for each in box.get("env") or [] if each["name"] in TOKEN_FILES):
+        container = next(each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.box)
+        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILES):
             with suppress(PlatformError):
                 token = output_of(api, (server.namespace, server.instance.name, server.box), ["cat", str(file)])
                 yield Administrator(f"{file} in {server.instance.name}", token.strip())
@@ -88,30 +95,33 @@ def _in_pods(api: Api, part: Part) -> Iterator[Administrator]:
 
 def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
     """Create the application and the users, store their account, and return the entry's keys for it."""
-    server = require(lambda: _ready(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
+    server = require(lambda: _ready_server(api, part), STEP_S, "a pod of ZITADEL is ready", every=1.0)
     assert server
     issuer = part.written["issuer"]
-    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as door:
-        door.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
+    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as client:
+        client.http.headers["host"] = urlsplit(issuer).netloc  # ZITADEL finds its instance by this name
         if not knows_issuer:
-            issuer = _own_issuer(door.http, issuer)
-        door.http.headers.update(_headers_for(issuer))
+            issuer = _own_issuer(client.http, issuer)
+        client.http.headers.update(_headers_for(issuer))
         token = admin.token or require(
-            lambda: _token_for(admin.key, door.http, issuer), STEP_S, f"ZITADEL accepts the key in {admin.source}", 1.0
+            lambda: _token_for(admin.key, client.http, issuer),
+            STEP_S,
+            f"ZITADEL accepts the key in {admin.source}",
+            1.0,
         )
         if (earlier := stored_secrets.read(api, part.namespace, ACCOUNT)).get(zitadel_setup.TOKEN_ID):
-            _revoke(door.http, earlier)  # once it is replaced, `disallow` could not find it
-        setup = zitadel_setup._guest_setup(door.http, token, STEP_S)
+            _revoke(client.http, earlier)  # once it is replaced, `disallow` could not find it
+        setup = zitadel_setup.guest_setup(client.http, token, STEP_S)
         account = setup.run(*_users(api, part.namespace), zitadel_setup.in_days(TOKEN_DAYS))
     account |= stored_secrets.issued_by(part, issuer=issuer) if account[zitadel_setup.TOKEN_ID] else {}
-    stored_secrets.store(api, part.namespace, ACCOUNT, account | ({CA: door.ca} if door.ca else {}))
+    stored_secrets.store(api, part.namespace, ACCOUNT, account | ({CA: client.ca} if client.ca else {}))
     cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_variables(server), *pods.mounted(api, server)])
     return {"secret": ACCOUNT, "issuer": issuer, BCRYPT_COST: cost}
 
 
 def _variables(server: Member) -> list[str]:
-    boxes = (server.pod or {})["spec"]["containers"]
-    return [f"{each['name']}={each.get('value')}" for box in boxes for each in box.get("env") or []]
+    containers = (server.pod or {})["spec"]["containers"]
+    return [f"{each['name']}={each.get('value')}" for container in containers for each in container.get("env") or []]
 
 
 def bcrypt_cost(settings: list[str]) -> str:
@@ -119,19 +129,19 @@ def bcrypt_cost(settings: list[str]) -> str:
     return next((found[1] for found in map(_COST.search, settings) if found), _DEFAULT_COST)
 
 
-def revoke(api: Api, part: Part, held: dict[str, str]) -> None:
+def revoke(api: Api, part: Part, values: dict[str, str]) -> None:
     """Revoke the token among the values of the Secret ACCOUNT. That needs no administrator."""
-    if not (server := _ready(api, part)):
+    if not (server := _ready_server(api, part)):
         raise PlatformError("no pod of ZITADEL is ready")
     issuer = part.written["issuer"]
-    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as door:
-        door.http.headers.update(_headers_for(issuer))
-        _revoke(door.http, held)
+    with pods.opened(api, part, server, urlsplit(issuer).hostname or "") as client:
+        client.http.headers.update(_headers_for(issuer))
+        _revoke(client.http, values)
 
 
-def _revoke(http: httpx.Client, held: dict[str, str]) -> None:
+def _revoke(http: httpx.Client, values: dict[str, str]) -> None:
     try:
-        zitadel_setup.revoke(http, *(held[key] for key in TOKEN_KEYS))
+        zitadel_setup.revoke(http, *(values[key] for key in TOKEN_KEYS))
     except zitadel_setup.Refused as refusal:
         raise PlatformError(f"ZITADEL does not revoke its token: {refusal}") from None
 
@@ -140,14 +150,14 @@ def _headers_for(issuer: str) -> dict[str, str]:
     return {"host": urlsplit(issuer).netloc, "x-forwarded-proto": urlsplit(issuer).scheme}
 
 
-def _ready(api: Api, part: Part) -> Member | None:
+def _ready_server(api: Api, part: Part) -> Member | None:
     return next((each for each in described.members(api, part) if each.pod and listing.ready(each.pod)), None)
 
 
 def _own_issuer(http: httpx.Client, guess: str) -> str:
     """Return the issuer that ZITADEL states for a guessed domain. It knows whether a proxy adds TLS."""
     what = f"ZITADEL answers for {guess} (if its domain is another, set identity.issuer in the file for --platform)"
-    return str(require(lambda: zitadel_setup._json(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
+    return str(require(lambda: zitadel_setup.json_of(http.get(discovery(guess)))["issuer"], STEP_S / 4, what, 1.0))
 
 
 def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
@@ -159,15 +169,15 @@ def _token_for(key: Json, http: httpx.Client, issuer: str) -> str:
         "scope": "openid urn:zitadel:iam:org:project:id:zitadel:aud",
         "assertion": jwt.encode({"alg": "RS256", "kid": key["keyId"]}, claims, jwk.RSAKey.import_key(key["key"])),
     }
-    return str(zitadel_setup._json(http.post("/oauth/v2/token", data=form))["access_token"])
+    return str(zitadel_setup.json_of(http.post("/oauth/v2/token", data=form))["access_token"])
 
 
 def _users(api: Api, namespace: str) -> tuple[list[str], str]:
     """Return the users' names and their password. New ones are stored first, so that a second attempt continues."""
-    held = stored_secrets.read(api, namespace, ACCOUNT)
-    if not {"username", "password"} <= held.keys():
+    values = stored_secrets.read(api, namespace, ACCOUNT)
+    if not {"username", "password"} <= values.keys():
         batch = secrets.token_hex(3)
         names = "\n".join(f"chaosblink-{batch}-{number}@chaosblink.test" for number in range(USERS))
-        held = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}  # each kind of character
-        stored_secrets.store(api, namespace, ACCOUNT, held)
-    return held["username"].splitlines(), held["password"]
+        values = {"username": names, "password": f"{secrets.token_urlsafe(24)}-aA1"}  # each kind of character
+        stored_secrets.store(api, namespace, ACCOUNT, values)
+    return values["username"].splitlines(), values["password"]

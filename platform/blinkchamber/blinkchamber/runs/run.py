@@ -35,10 +35,11 @@ def run(
     afterwards: Callable[[Target, Path], None] | None = None,
     include: tuple[str, ...] = (),
 ) -> int:
-    """Run the chosen experiments on a platform that is up, or is brought up for them; the exit code is `on`'s.
+    """Run the chosen experiments on a platform that is up, or is brought up for them; return the exit code.
 
-    `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands whose latest
-    results join the report.
+    `overrides` are the chart's values for a new platform, and `keep` leaves that platform up. `earlier` names runs to
+    compare with. `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands
+    whose latest results join the report.
     """
     options, earlier = options.settled(), earlier or Earlier()
     check_options(options, earlier)
@@ -61,17 +62,18 @@ def run(
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
         return brought_back(code, folders, earlier)
-    if (
-        options.experiments
-        and options.needs_all
-        and not names.in_pod()
-        and (refused := resolver.in_place("local", chosen))
-    ):
-        first, why = next(iter(refused.items()))
-        raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
+    if options.experiments and options.needs_all and not names.in_pod():
+        _refuse_cluster_experiments(chosen)
     with running_platform(name, overrides, keep, progress) as target:
         last_step = partial(afterwards, target) if afterwards else None
         return on(target, chosen, options, progress, earlier, afterwards=last_step)
+
+
+def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
+    """Raise PlatformError for the first experiment that a local platform cannot run."""
+    if refused := resolver.in_place("local", chosen):
+        first, why = next(iter(refused.items()))
+        raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
 
 
 def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: Earlier, progress: Progress) -> int:

@@ -1,4 +1,7 @@
-"""Runs test files with pytest: the product's suites and the users' own, whatever the caller's settings are."""
+"""Runs the test files in suites/ with pytest, in this process and whatever the caller's pytest settings are.
+
+After a run's experiments, the engine calls `try_own` (entry point `chaosblink.suites`) with the run as `session`.
+"""
 
 from __future__ import annotations
 
@@ -63,15 +66,15 @@ def try_files(
 
 def own() -> list[Path]:
     """Return the test files that users have added."""
-    found = {*SUITES.rglob("test_*.py"), *SUITES.rglob("*_test.py")}
-    return sorted(path for path in found if not any(path.match(pattern) for pattern in SHIPPED))
+    files = {*SUITES.rglob("test_*.py"), *SUITES.rglob("*_test.py")}
+    return sorted(path for path in files if not any(path.match(pattern) for pattern in SHIPPED))
 
 
 def try_own(session: object) -> int:
     """Run our tests of failovers and the users' own on the current run's rounds; return 0 unless one failed."""
     if PYTEST in os.environ:  # the pytest that started this run chooses the tests
         return 0
-    files = [*_failovers(session), *own()]
+    files = [*_failover_files(session), *own()]
     if not files:
         return 0
     code = try_files(files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session)
@@ -79,16 +82,16 @@ def try_own(session: object) -> int:
     return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code
 
 
-def _failovers(session: Any) -> list[Path]:
+def _failover_files(session: Any) -> list[Path]:
     """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
     if os.environ.get(DESCRIPTION) or os.environ.get(TARGET, "local") not in ("local", "kind", "kubernetes"):
         return []
-    return [ROOT / file for file, name in _FAILOVER.items() if _words(session, name) & {"pass", "fail"}]
+    return [ROOT / file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"pass", "fail"}]
 
 
 def _tie_to_promises(session: Any) -> None:
     """Mark our tests that repeat a broken promise, so that a known failure need not be listed twice."""
-    files = [file for file, name in _FAILOVER.items() if _words(session, name) & {"fail", "unknown"}]
+    files = [file for file, name in _FAILOVER.items() if _verdicts(session, name) & {"fail", "unknown"}]
     results = own_tests.read(session.folder)
     tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
     if tied:
@@ -96,7 +99,7 @@ def _tie_to_promises(session: Any) -> None:
         own_tests._store(session.folder, marked)
 
 
-def _words(session: Any, experiment: str) -> set[str]:
+def _verdicts(session: Any, experiment: str) -> set[str]:
     """Return the verdicts on an experiment's promises; none if the run lacks it."""
     return (
         {each.verdict for each in session.recording(experiment).verdicts}

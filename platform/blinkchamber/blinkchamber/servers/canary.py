@@ -1,4 +1,7 @@
-"""Performs a complete login whenever Prometheus scrapes it, and exports `login_succeeded` and `login_seconds`."""
+"""A small server of the platform that logs in whenever Prometheus scrapes it.
+
+It exports `login_succeeded` and `login_seconds`, so that an alert can fire when users cannot log in.
+"""
 
 from __future__ import annotations
 
@@ -24,17 +27,17 @@ class Canary:
     """The last login and its result."""
 
     def __init__(self, route: LoginRoute) -> None:
-        self._route, self._one = route, threading.Lock()
-        self._at, self._text = -FRESH_S, ""
+        self._route, self._lock = route, threading.Lock()
+        self._last_login, self._text = -FRESH_S, ""
 
     def metrics(self) -> str:
         """Log in, unless the last login is recent, and return the result in Prometheus' format."""
-        with self._one:
+        with self._lock:
             began = time.monotonic()
-            if began - self._at >= FRESH_S:
+            if began - self._last_login >= FRESH_S:
                 succeeded = self._log_in()
-                self._at = time.monotonic()
-                self._text = f"login_succeeded {succeeded:d}\nlogin_seconds {self._at - began:.3f}\n"
+                self._last_login = time.monotonic()
+                self._text = f"login_succeeded {succeeded:d}\nlogin_seconds {self._last_login - began:.3f}\n"
             return self._text
 
     def _log_in(self) -> bool:
@@ -48,13 +51,13 @@ class Canary:
 
 def main() -> None:
     """Serve at ADDRESS and PORT until the process is ended."""
-    told = os.environ
-    edges = ",".join(server.partition("=")[2] for server in told["EDGE_SERVERS"].split())
-    secrets = (f"{told['SECRETS']}/user-password", f"{told['SECRETS']}/login-client-token")
-    port = int(told.get("EDGE_PORT", HTTPS))
-    file = Path(told["SECRETS"], "client-ids")  # missing on a platform from an earlier release
+    variables = os.environ
+    edges = ",".join(server.partition("=")[2] for server in variables["EDGE_SERVERS"].split())
+    secrets = (f"{variables['SECRETS']}/user-password", f"{variables['SECRETS']}/login-client-token")
+    port = int(variables.get("EDGE_PORT", HTTPS))
+    file = Path(variables["SECRETS"], "client-ids")  # missing on a platform from an earlier release
     ids = json.loads(file.read_text()) if file.exists() else {}
-    exporter(Canary(LoginRoute(edges, port, f"{told['TLS']}/ca.crt", *secrets, **ids)).metrics).serve_forever()
+    exporter(Canary(LoginRoute(edges, port, f"{variables['TLS']}/ca.crt", *secrets, **ids)).metrics).serve_forever()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,7 @@
-"""The platform's certificates in a cluster: one Secret each, and copies of the CA wherever it is trusted."""
+"""Stores renewed certificates in a cluster, for the server in certificates.py.
+
+Each server has a Secret with its certificate, and each namespace a ConfigMap with the CAs that it trusts.
+"""
 
 from __future__ import annotations
 
@@ -47,11 +50,11 @@ class Secrets:
             restart(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)
 
     def certificates(self) -> dict[str, x509.Certificate]:
-        found = {}
+        by_server = {}
         for server, place in PLACES.items():
             with suppress(Missing):
-                found[server] = x509.load_pem_x509_certificate(self._api.secret(*place)["tls.crt"])
-        return found
+                by_server[server] = x509.load_pem_x509_certificate(self._api.secret(*place)["tls.crt"])
+        return by_server
 
     def install(self, server: str, certificate: bytes, key: bytes) -> None:
         generated.put_secret(self._api, *PLACES[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS)

@@ -35,9 +35,10 @@ NO_CHECK_TIME = 0x200000
 
 
 class Place(Protocol):
-    """Where the platform's certificates are stored. `look_s` is the interval at which they are checked."""
+    """Where the certificates are stored: in folders on a local platform, in Secrets in a cluster."""
 
     look_s: float
+    """Seconds between two checks of the certificates."""
     seen_s: float
     """Seconds after which every server has read a change."""
 
@@ -74,8 +75,8 @@ class Folders:
             replace(file, pem)
 
     def certificates(self) -> dict[str, x509.Certificate]:
-        found = sorted(self._state.glob("instances/*/tls/tls.crt"))
-        return {file.parent.parent.name: x509.load_pem_x509_certificate(file.read_bytes()) for file in found}
+        files = sorted(self._state.glob("instances/*/tls/tls.crt"))
+        return {file.parent.parent.name: x509.load_pem_x509_certificate(file.read_bytes()) for file in files}
 
     def install(self, server: str, certificate: bytes, key: bytes) -> None:
         """Write the certificate last, because servers watch that file."""
@@ -114,7 +115,7 @@ class Signer:
     def sign(self, old: x509.Certificate) -> tuple[bytes, bytes, x509.Certificate]:
         """Return a new certificate with the same names and addresses, its key, and the CA that signed it."""
         names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        told = self._write(
+        answer = self._write(
             "issue/server",
             common_name=names.get_values_for_type(x509.DNSName)[0],
             alt_names=",".join(names.get_values_for_type(x509.DNSName)),
@@ -122,16 +123,16 @@ class Signer:
             ttl=f"{self._hours * 3600:.0f}s",
             private_key_format="pkcs8",
         )
-        authority = x509.load_pem_x509_certificate(told["issuing_ca"].encode())
-        return f"{told['certificate']}\n".encode(), f"{told['private_key']}\n".encode(), authority
+        authority = x509.load_pem_x509_certificate(answer["issuing_ca"].encode())
+        return f"{answer['certificate']}\n".encode(), f"{answer['private_key']}\n".encode(), authority
 
     def next_authority(self) -> x509.Certificate:
         """Create another CA, which signs nothing yet."""
         name = f"BlinkChaos CA of {datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}"
-        told = self._write(
+        answer = self._write(
             "root/rotate/internal", common_name=name, issuer_name=_reference(name), ttl="87600h", key_type="ec"
         )
-        return x509.load_pem_x509_certificate(told["certificate"].encode())
+        return x509.load_pem_x509_certificate(answer["certificate"].encode())
 
     def sign_by(self, authority: x509.Certificate) -> None:
         """Make a CA that was created here the issuer of all new certificates."""
@@ -181,9 +182,10 @@ class Renewal:
     def metrics(self) -> str:
         """Return when each server's certificate expires, in Prometheus' format."""
         ends = {name: one.not_valid_after_utc.timestamp() for name, one in self._seen.items()}
-        return "".join(f'certificate_ends_seconds{{server="{name}"}} {at:.0f}\n' for name, at in ends.items())
+        return "".join(f'certificate_ends_seconds{{server="{name}"}} {expiry:.0f}\n' for name, expiry in ends.items())
 
     def _renew(self, old: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
+        """Give servers new certificates, but first make sure that Vault signs with the newest trusted CA."""
         for name, certificate in old.items():
             renewed, key, authority = self._signer.sign(certificate)
             if authority != trusted[-1]:
@@ -225,10 +227,10 @@ def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
     return True
 
 
-def place_of(told: Mapping[str, str]) -> Place:
+def place_of(variables: Mapping[str, str]) -> Place:
     """Return the certificates that a process with this environment manages."""
-    if "KUBERNETES_SERVICE_HOST" not in told:
-        return Folders(Path(told["TLS"]).parents[2])
+    if "KUBERNETES_SERVICE_HOST" not in variables:
+        return Folders(Path(variables["TLS"]).parents[2])
     from blinkchamber.servers.certificate_secrets import Secrets
     from chaosblink.platforms.kubernetes.api import of_this_pod
 
@@ -237,23 +239,23 @@ def place_of(told: Mapping[str, str]) -> Place:
 
 def main() -> None:
     """Manage all certificates until the process ends."""
-    told = os.environ
+    variables = os.environ
     forget_network()
-    servers = [server.partition("=")[2] for server in told["VAULT_SERVERS"].split()]
-    password = Path(told["SECRETS"], "vault-certificates-password").read_text()
-    signer = Signer(servers, f"{told['TLS']}/ca.crt", password, float(told.get("CERTIFICATE_HOURS", "24")))
-    place = place_of(told)
+    servers = [server.partition("=")[2] for server in variables["VAULT_SERVERS"].split()]
+    password = Path(variables["SECRETS"], "vault-certificates-password").read_text()
+    signer = Signer(servers, f"{variables['TLS']}/ca.crt", password, float(variables.get("CERTIFICATE_HOURS", "24")))
+    place = place_of(variables)
     renewal = Renewal(place, signer)
     # A handler would not end the wait below if one of the exporter's threads received the signal.
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
     threading.Thread(target=exporter(renewal.metrics).serve_forever, daemon=True).start()
-    asked = False
+    wants_new_ca = False
     while True:
-        asked = bool(signal.sigtimedwait([signal.SIGUSR1], place.look_s)) or asked
+        wants_new_ca = bool(signal.sigtimedwait([signal.SIGUSR1], place.look_s)) or wants_new_ca
         try:
-            if asked:
+            if wants_new_ca:
                 renewal.next_authority()
-                asked = False
+                wants_new_ca = False
             renewal.look()
         except (OSError, PlatformError, hvac.exceptions.VaultError) as error:  # requests' errors are OSErrors
             print(f"not now: {type(error).__name__}: {error}", flush=True)

@@ -1,0 +1,21 @@
+"""Reads a page of metrics in Prometheus' text format, for the tests of servers' metrics and alerts."""
+
+from __future__ import annotations
+
+from prometheus_client.parser import text_string_to_metric_families
+from prometheus_client.samples import Sample
+
+
+def samples(text: str, name: str) -> list[Sample]:
+    """Return the series of one name in the order of the page; ValueError if the page has another format."""
+    return [one for family in text_string_to_metric_families(text) for one in family.samples if one.name == name]
+
+
+def fires(text: str, name: str) -> list[Sample]:
+    """Return the series that `name == 0` selects; an alert with this expression fires once for each of them."""
+    return [one for one in samples(text, name) if one.value == 0]
+
+
+def names(text: str) -> set[str]:
+    """Return the names of all series on the page."""
+    return {sample.name for family in text_string_to_metric_families(text) for sample in family.samples}
