@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import atexit
-import json
 import logging
 import threading
 from collections.abc import Iterator
@@ -17,6 +16,7 @@ from chaosblink import components
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
+from chaosblink.recording import run_facts
 from chaosblink.waiting import Timeout
 
 logger = logging.getLogger("chaostoolkit")
@@ -63,7 +63,7 @@ def inject_fault(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[
 def detects_in_s(round_folder: Path, component: str) -> float:
     """Return the failure detector's timeout from the settings that a round's run has recorded; 0 if it is not known."""
     try:
-        run = json.loads((round_folder.parents[1] / "run.json").read_text())
+        run = run_facts.read_as_stored(round_folder.parents[1])
         return components.KNOWN[component].detects_in_s(run["settings"][component])
-    except (AttributeError, LookupError, OSError, TypeError, ValueError):
+    except (AttributeError, LookupError, TypeError, ValueError):
         return 0.0

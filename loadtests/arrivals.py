@@ -17,7 +17,7 @@ from identity_user import IdentityUser
 from locust import User, task
 
 from chaosblink.history import Arrival, ArrivalOutcome, Event, write_lines
-from chaosblink.recording.files import ARRIVALS
+from chaosblink.recording.files import ARRIVALS, TIMELINE
 from chaosblink.system.child_process import take_precedence
 
 RETRY_AFTER_S = 1.0
@@ -57,7 +57,7 @@ class Arrivals(User):
             gevent.sleep(max(0.001, (due - time.monotonic_ns()) / 1e9))
             now = time.monotonic_ns()
             if now - due > BEHIND_NS:
-                self._write("timeline.jsonl", Event(now, "tick", {"late": now - due}))
+                self._write(TIMELINE, Event(now, "tick", {"late": now - due}))
             while due <= now:
                 if now - due > BEHIND_NS:
                     self._record(due, "behind")

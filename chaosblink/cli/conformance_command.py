@@ -24,6 +24,7 @@ import click
 from chaosblink.cli.options import name_option, verbose_option
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.platforms import NAME_A_FILE, Target
+from chaosblink.recording import run_facts
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.system.environment import CALLERS, replace_with
 from chaosblink.system.locations import RUNS
@@ -128,7 +129,7 @@ def conformance(
     folder = output or _reports(reads_files) / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     if why := unwritable(folder.absolute()):
         raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
-    if (folder / "run.json").exists():
+    if run_facts.exists(folder):
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
     read = [each for source in sources for each in read_clusters(name, source)]

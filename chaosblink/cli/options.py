@@ -156,7 +156,7 @@ def _write_result(context: click.Context, _option: click.Parameter, file: Path |
         from chaosblink.runs import for_pytest, run_folder
 
         for_pytest.end_with_it()
-        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder._FIRST_RUN))
+        result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.FIRST_RUN))
 
 
 result_option = click.option(

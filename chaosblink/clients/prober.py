@@ -18,14 +18,14 @@ from pathlib import Path as File
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import PATIENT_KINDS, Event, Operation, Outcome, kind_of, to_line
-from chaosblink.recording.files import PATIENT
+from chaosblink.recording.files import HISTORY, PATIENT, TIMELINE
 
 
 class Recorder:
     """Buffers lines until `flush`, which appends once per file, so that several processes may share a timeline."""
 
-    def __init__(self, folder: File, paths: list[str], history: str = "history.jsonl") -> None:
-        """Files are `history`, `patient.jsonl` and `timeline.jsonl` in `folder`, which must exist."""
+    def __init__(self, folder: File, paths: list[str], history: str = HISTORY) -> None:
+        """`folder` must exist. `history` names its file for all operations except those of patient paths."""
         self._folder, self._history = folder, history
         self._lines: defaultdict[str, list[str]] = defaultdict(list)
         self.counts = {path: {"ok": 0, "fail": 0, "unknown": 0, "due": 0} for path in paths}
@@ -42,7 +42,7 @@ class Recorder:
 
     def event(self, event: Event) -> None:
         """Keep a timeline event for the next flush."""
-        self._lines["timeline.jsonl"].append(to_line(event))
+        self._lines[TIMELINE].append(to_line(event))
 
     def flush(self) -> None:
         """Append what was kept; OSError when the files cannot be written."""

@@ -5,12 +5,12 @@ A round is one execution of an experiment. The same seed gives the same plan, so
 
 from __future__ import annotations
 
-import json
 import random
 import shlex
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import cast
 
 import click
 
@@ -18,8 +18,9 @@ from chaosblink.experiments import seeds
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.watched_maintenance import Maintenance
-from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
+from chaosblink.recording import plan_facts
+from chaosblink.recording.plan_facts import PlanEntry, PlanFacts
 from chaosblink.system.redaction import SECRET_ARGUMENT, keep_names
 
 LONGEST_DELAY_MS = 1000
@@ -124,10 +125,13 @@ def repeat(planned: PlannedRound, number: int) -> PlannedRound:
 def write(
     plan: list[PlannedRound], seed: int | None, run: Path, not_run: dict[str, str] | None = None, stopped: str = ""
 ) -> None:
-    """Write plan.json into the run folder; `not_run` names experiments left out and the capability that is missing.
+    """Store the plan in the run's folder. `not_run` has the reason for each experiment that is left out.
 
     `stopped` says why the machine has cut the plan short.
     """
     keep_names(planned.folder for planned in plan)
-    content = {"seed": seed, "rounds": [asdict(planned) for planned in plan], "not_run": not_run or {}}
-    (run / "plan.json").write_text(json.dumps(content | ({STOPPED: stopped} if stopped else {}), indent=1))
+    rounds = [cast(PlanEntry, asdict(planned)) for planned in plan]
+    facts: PlanFacts = {"seed": seed, "rounds": rounds, "not_run": not_run or {}}
+    if stopped:
+        facts["stopped"] = stopped
+    plan_facts.write(run, facts)

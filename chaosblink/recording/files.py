@@ -20,6 +20,8 @@ ASKED_PROMISES = "promises-asked.json"
 """Other promises by which a user had the run judged again."""
 VERDICTS = "verdicts.json"
 """The verdict on each promise."""
+LEFT_BEHIND = "left_behind.json"
+"""The test data that the run could not remove, as a list of sentences."""
 ROUND_FOLDERS = "*/round-*"
 """The pattern of the rounds' folders."""
 

@@ -79,7 +79,7 @@ def search(
         result = replace(result, finished=True)
     finally:
         click.echo(f"\n{' '.join(result.sentences())}\nreport: {highest_load.write(folder, result)}")
-        run_folder._leave_verdict("PASSED" if result.succeeded else "FAILED", folder / "index.html")
+        run_folder.leave_verdict("PASSED" if result.succeeded else "FAILED", folder / "index.html")
     return 0 if result.succeeded else 1
 
 

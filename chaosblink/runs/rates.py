@@ -21,8 +21,8 @@ from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.instances import PlatformError
+from chaosblink.recording import run_facts
 from chaosblink.recording.clients import SPARSE_MS
-from chaosblink.recording.files import RUN, read_object
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""
@@ -106,10 +106,11 @@ class Rates:
             share = f" ({100 * total / self.capacity:.0f} % of the capacity)" if self.capacity else ""
             return f"{total:g} requests a second{share}"
         users = f" and {self._users} of Locust" if LOGIN in self.paths else ""
-        return f"{self._per_second:g} probes a second{users}" if self.loaded else ""
+        return f"{self.per_second:g} probes a second{users}" if self.loaded else ""
 
     @property
-    def _per_second(self) -> float:
+    def per_second(self) -> float:
+        """The requests or probes a second that `stated` names."""
         return self.load or self.arriving or round(sum(1000 / self.paths[path].interval_ms for path in self.loaded), 1)
 
     @property
@@ -262,7 +263,7 @@ def _think_s(paths: Mapping[str, Rate]) -> float:
 
 def of_run(run: Path) -> Rates:
     """Return the rates that a run has recorded; the usual ones if it has none."""
-    return msgspec.convert(read_object(run / RUN, {}).get(RATES, {}), Rates)
+    return msgspec.convert(run_facts.read_as_stored(run).get("rates", {}), Rates)
 
 
 def for_all_sets(path: str) -> str:

@@ -173,7 +173,7 @@ class RoundUnderWay:
             patient_paths=[path.path for path in self._patient],
             under_load=streams.with_logins,
             load=streams.rates.stated,
-            offered=streams.rates._per_second,
+            offered=streams.rates.per_second,
             locust_rate=streams.rates.arriving if streams.with_logins else 0,
             pace=streams.rates.pace,
             one_set=all(name.partition("-")[2] in ("", "1") for name in stores.written_to(spec)),

@@ -6,8 +6,8 @@ import datetime
 import time
 from pathlib import Path
 
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import WallClock, read_events, read_operations, write_lines
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.maintenance import sight

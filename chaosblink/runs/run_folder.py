@@ -39,7 +39,7 @@ REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
 _VERDICT_FILE = "CHAOSBLINK_VERDICT_FILE"
-_FIRST_RUN = "chaosblink.first_run"
+FIRST_RUN = "chaosblink.first_run"
 """The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
 
@@ -150,7 +150,7 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     from chaosblink.publish.outputs import print_table, publish
 
     if context := click.get_current_context(silent=True):
-        context.meta.setdefault(_FIRST_RUN, folder)
+        context.meta.setdefault(FIRST_RUN, folder)
     page = folder / "index.html"
     if is_new := not page.exists():
         evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")  # rounds do their own
@@ -161,10 +161,10 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
         print_table(folder)
     click.echo(f"report: {page}")
     if os.environ.get(_VERDICT_FILE) and not folder.name.endswith(AGAIN):  # a second run does not change the verdict
-        _leave_verdict(decide(folder).word, page)
+        leave_verdict(decide(folder).word, page)
 
 
-def _leave_verdict(word: str, page: Path) -> None:
+def leave_verdict(word: str, page: Path) -> None:
     """Write one line for a caller that has more to do, and wants to end with the verdict."""
     if file := os.environ.get(_VERDICT_FILE):
         text_files.write_text(Path(file), f"{word}: {page}\n")

@@ -22,6 +22,8 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.maintenance import sight
 from chaosblink.platforms import Target
+from chaosblink.recording import round_facts
+from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.round_facts import Unseen
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
@@ -35,8 +37,6 @@ PATIENCE_S = 180.0
 """Seconds to wait for a leader that removes the data after an experiment that was not interrupted."""
 TENDED_EVERY_S = 2.0
 """Seconds between two renewals of credentials, and between two looks at what a store deletes by itself."""
-LEFT_BEHIND = "left_behind.json"
-"""The file in a run's folder that lists the scratch data that could not be removed."""
 NEXT_STEP = "`chaosblink rollback --platform FILE` or the next run tries again"
 
 
@@ -50,9 +50,8 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
     written: list[Spec] = []
     within = PATIENCE_S
     try:
-        with repeated(
-            partial(_watch_policies, target, streams, written), TENDED_EVERY_S, Exception
-        ):  # client libraries raise any type
+        # Client libraries raise their own types.
+        with repeated(partial(_watch_policies, target, streams, written), TENDED_EVERY_S, Exception):
             yield written
     except KeyboardInterrupt:
         within = CLEAN_WITHIN_S
@@ -65,9 +64,8 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
                 left += remove(target, [], within=0) if unseen else remove(target, specs, within)
                 advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(streams.spec))
                 _report(Path(streams.spec.folder).parents[1], advised, progress)
-            if left and written and (file := Path(written[-1].folder, "round.json")).exists():
-                about = json.loads(file.read_text())
-                file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
+            if left and written and round_facts.exists(last_round := Path(written[-1].folder)):
+                round_facts.update(last_round, {"residue": round_facts.read(last_round).get("residue", []) + left})
 
 
 def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
@@ -82,10 +80,7 @@ def _end_sessions(logins: Logins) -> list[str]:
 
 def _unseen(written: list[Spec]) -> dict[str, Unseen]:
     """Return the stores that a maintenance has moved or locked us out of. Waiting for their servers would not help."""
-    try:
-        return dict(json.loads(Path(written[-1].folder, "round.json").read_text())["unseen"])
-    except (LookupError, OSError, ValueError):
-        return {}
+    return round_facts.read(Path(written[-1].folder)).get("unseen", {}) if written else {}
 
 
 def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:

@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients import locust, stores, workload
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components import KNOWN, store_for
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import UNANSWERED, Event, FinalRead, Operation, Tail

@@ -12,8 +12,8 @@ from typing import Any
 
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.clients.workload import DEADLINE
 from chaosblink.faults.effect import snapshot
 from chaosblink.history import Event, read_operations, write_lines

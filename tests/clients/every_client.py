@@ -20,9 +20,9 @@ from blinkchamber.components import ALL
 from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance, Target

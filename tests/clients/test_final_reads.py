@@ -10,8 +10,8 @@ import pytest
 import redis
 
 from blinkchamber.conformance.scratch import ScratchVault, vaults
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components import asking
 from chaosblink.instances import Instance
 from chaosblink.products.redis.link import RedisRoute

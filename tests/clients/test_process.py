@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import read_events, read_operations
 from chaosblink.observer.spec import ObserverSpec, Processes
 from chaosblink.platforms import Instance

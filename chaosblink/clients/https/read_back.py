@@ -23,6 +23,7 @@ from chaosblink.clients.https.request import LONGEST_ANSWER, new_id
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, Operation, read_operations, store_of
 from chaosblink.platforms.file.path_keys import FINDS_OLD, GONE
+from chaosblink.recording.files import HISTORY
 
 AT_ONCE = 4
 """Requests that may be open at the same time."""
@@ -183,7 +184,7 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     client, store = HttpPath(spec, path), store_of(path.path)
     if not client.read_back:
         return []
-    written = read_operations(Path(spec.folder, "history.jsonl"))
+    written = read_operations(Path(spec.folder, HISTORY))
     acknowledged = [op for op in written if op.path == path.path and op.outcome == "ok"]
     reader = ReadBack(client, path, spec.final_read_deadline_s)
     try:

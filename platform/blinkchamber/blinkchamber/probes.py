@@ -14,8 +14,8 @@ from blinkchamber.backups.restore import Backups, read_restored
 from blinkchamber.cluster import placement
 from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import failing
+from chaosblink.clients.final_reads import stores
 from chaosblink.clients.spec import read_spec
-from chaosblink.clients.stores.final_reads import stores
 from chaosblink.history import write_lines
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import open_target

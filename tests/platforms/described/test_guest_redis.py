@@ -12,7 +12,7 @@ import redis
 
 from chaosblink.clients import spec, stores, workload
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.stores.final_reads import read_all
+from chaosblink.clients.final_reads import read_all
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.products.redis.writer import RedisPath, key

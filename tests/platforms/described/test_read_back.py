@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.clients.connections import Attempt
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.http_path import HttpPath
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import Operation, write_lines
 from chaosblink.instances import PlatformError

@@ -18,10 +18,9 @@ import psutil
 import pytest
 
 from chaosblink import components
-from chaosblink.clients import stores, workload
+from chaosblink.clients import final_reads, stores, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores import final_reads
 from chaosblink.components import names
 from chaosblink.components.tls import BY_ADDRESS, UNVERIFIED
 from chaosblink.history import read_operations

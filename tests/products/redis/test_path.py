@@ -16,10 +16,10 @@ import redis
 import uvloop
 
 from chaosblink.clients.connections import Attempt
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance

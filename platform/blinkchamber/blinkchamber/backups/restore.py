@@ -18,8 +18,8 @@ from blinkchamber.components.backup import Backup
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.local.target import LocalTarget
 from chaosblink.clients import stores
+from chaosblink.clients.final_reads import failed_read
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores.final_reads import failed_read
 from chaosblink.history import FinalRead
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target

@@ -16,8 +16,8 @@ from blinkchamber.clients.videoapp import CHUNKS
 from blinkchamber.conformance.soak import kill_in_turn
 from chaosblink import components
 from chaosblink.clients import workload
+from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.clients.workload import LOGIN_DEADLINE
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
