@@ -10,6 +10,7 @@ import ipaddress
 import os
 import socket
 import threading
+import time
 from contextlib import suppress
 
 from chaosblink.instances import LISTED, Service
@@ -68,7 +69,7 @@ def certified(service: Service, at: str, port: int, usual: str) -> str:
 def _follow(host: str) -> None:
     while True:
         _ask(host)
-        threading.Event().wait(ASK_EVERY_S)  # the pace
+        time.sleep(ASK_EVERY_S)
 
 
 def _ask(host: str) -> None:

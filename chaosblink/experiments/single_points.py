@@ -26,7 +26,6 @@ from chaosblink.platforms.file.method_settings import Description
 from chaosblink.platforms.file.platform_file import Parts
 from chaosblink.platforms.file.server_keys import ACCEPTED, EACH, GROUPS, ONE
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.hosts.other_servers import refusal
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.recording import traits as recording_traits
 from chaosblink.system import scalars
@@ -146,7 +145,7 @@ def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experime
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
     basic_faults = recording_traits.of(arguments["fault"]).builds_on
     reasons = [
-        refusal(target, each.name, one) for each in victims for one in basic_faults if isinstance(target, HostsTarget)
+        target.cannot_hit(each.name, one) for each in victims for one in basic_faults if isinstance(target, HostsTarget)
     ]
     why = next(filter(None, reasons), "")
     patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too

@@ -49,7 +49,7 @@ class Isolate(ServerFault):
             network.plan_partition(**self.settings)
 
     def hit(self, servers: Servers) -> Span:
-        first = _drop(servers, FIRST_DROP_S)
+        first = apply_and_prove_drop(servers, FIRST_DROP_S)
         for network in servers.networks:
             network.prove_partition()
         return first
@@ -62,7 +62,7 @@ class Isolate(ServerFault):
         return ""
 
 
-def _drop(servers: Servers, within: float) -> Span:
+def apply_and_prove_drop(servers: Servers, within: float) -> Span:
     """Apply the planned rules, wait until each victim has lost a packet, and return when the first one did."""
     applied = [(network, network.apply()) for network in servers.networks]
     return min(network.prove_drop(span.earliest, within) for network, span in applied)

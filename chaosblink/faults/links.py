@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from chaosblink.faults.effect import Needs, whole_number
-from chaosblink.faults.isolate import _drop
+from chaosblink.faults.isolate import apply_and_prove_drop
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.verbs import Left, Servers, Span, reworded
 from chaosblink.instances import PlatformError
@@ -27,7 +27,7 @@ class _LinkFault(ServerFault):
     leaves = (Left.RULES,)
 
     def hit(self, servers: Servers) -> Span:
-        return _drop(servers, FIRST_DROP_S)
+        return apply_and_prove_drop(servers, FIRST_DROP_S)
 
 
 class PacketLoss(_LinkFault):

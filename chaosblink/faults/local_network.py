@@ -5,16 +5,13 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from chaosblink.faults.effect import FaultError, Victim
-from chaosblink.faults.verbs import NOT_CONNECTED, Left, Span, first_drop
+from chaosblink.faults.verbs import NOT_CONNECTED, FaultDescription, Left, Span, first_drop
 from chaosblink.instances import Instance
 from chaosblink.platforms.hosts import reach, rules
 from chaosblink.platforms.hosts.shell import assigned, script
-
-if TYPE_CHECKING:
-    from chaosblink.faults.server_fault import ServerFault
 
 ANSWER_S, SILENCE_S = 10.0, 0.05
 """Seconds to wait for the victim's answer to a client that should reach it, and to one that should not."""
@@ -24,7 +21,13 @@ class LocalNetwork:
     """A `Network`. For RULES, the target needs `in_network`, `has_own_network` and `spared`."""
 
     def __init__(
-        self, target: Any, fault: ServerFault, victim: Victim, instance: Instance, moments: dict[str, int], remedy: str
+        self,
+        target: Any,
+        fault: FaultDescription,
+        victim: Victim,
+        instance: Instance,
+        moments: dict[str, int],
+        remedy: str,
     ) -> None:
         self._target, self._fault, self._moments, self._remedy = target, fault, moments, remedy
         self.victim, self.instance, self.evidence = victim, instance, victim.life

@@ -7,21 +7,18 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from chaosblink.faults import storage
 from chaosblink.faults.effect import FaultError, Victim, alive, pairs
 from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
-from chaosblink.faults.verbs import NO_FILES, Left, Span
+from chaosblink.faults.verbs import NO_FILES, FaultDescription, Left, Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Supervised
 from chaosblink.system import processes
 from chaosblink.waiting import Timeout, until
-
-if TYPE_CHECKING:
-    from chaosblink.faults.server_fault import ServerFault
 
 FREEZE_S = DEATH_S = 5.0
 """A signal acts immediately, except on a process that waits for its disk in uninterruptible sleep."""
@@ -38,7 +35,7 @@ class LocalVerbs:
     """What the user can do if a partition does not separate a victim from its peers."""
     network = LocalNetwork
 
-    def __init__(self, target: Supervised, fault: ServerFault, victims: list[Victim]) -> None:
+    def __init__(self, target: Supervised, fault: FaultDescription, victims: list[Victim]) -> None:
         self._target, self._fault, self._pairs = target, fault, pairs(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
         self.moments: dict[str, int] = {}

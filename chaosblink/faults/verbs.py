@@ -37,6 +37,19 @@ class Span(NamedTuple):
     latest: int
 
 
+class FaultDescription(Protocol):
+    """What the verbs need to know about the fault that uses them. `ServerFault` explains each member."""
+
+    name: str
+    stays_down: bool
+    script: str
+
+    @property
+    def leaves(self) -> tuple[Left, ...]: ...
+
+    def variables(self, victim: Victim, /) -> dict[str, object]: ...
+
+
 class Network(Protocol):
     """The network of one victim. A fault plans rules in one of three ways before its moment, and then applies them."""
 

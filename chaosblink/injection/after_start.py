@@ -50,13 +50,13 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
     try:
         yield
     except Failed as error:
-        _tell(f"{victim.instance} did not come back: {error}")
+        tell_user(f"{victim.instance} did not come back: {error}")
         raise
     done = target.state / "faults" / f"helped-{victim.place['token']}"
     if AFTER_START in server.entry and not done.exists():  # a kill is undone twice if the victim restarts at once
         for instance in (each for each in target.instances() if each.name == victim.instance):
             if why := _run(server, instance):
-                _tell(f"{AFTER_START} of {victim.instance} has failed: {discreet(why, target)}")
+                tell_user(f"{AFTER_START} of {victim.instance} has failed: {discreet(why, target)}")
         done.touch()
 
 
@@ -92,7 +92,7 @@ def after_undo(target: object, entry: Entry) -> None:
         for instance in (each for kind in kinds for each in target.instances(kind) if each.name in hit):
             life = until(partial(target.lifetime, instance), WITHIN_S, f"{instance.name} runs", every=0.5)
             if life and life.started >= began and (text := _help_pod(target, instance)):
-                _tell(text)
+                tell_user(text)
 
 
 def _kinds_in_pods(target: FileTarget) -> list[str]:
@@ -146,7 +146,7 @@ def last_words_of_the_dead(target: Target, kind: str) -> Iterator[str]:
 
 def _run(server: HostedServer, instance: Instance) -> str:
     """Run the command on this machine with the user's environment; return why it has failed, or nothing."""
-    words, why = _words(server.entry[AFTER_START], server.name.rpartition("@")[2], instance), ""
+    words, why = _words(server.entry[AFTER_START], server.short_name, instance), ""
 
     def ended() -> bool:
         nonlocal why
@@ -200,7 +200,8 @@ def _secrets(target: FileTarget) -> Iterable[str]:
     return [*found, *(line for secret in found for line in secret.splitlines())]
 
 
-def _tell(text: str) -> None:
+def tell_user(text: str) -> None:
+    """Show a line to the user: through the timeline during a round, and otherwise as a warning."""
     if ROUND in os.environ:
         mark("mark", {"text": text, TO_USER: True})
     else:

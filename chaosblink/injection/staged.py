@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import random
-import threading
 import time
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
@@ -121,7 +120,7 @@ def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Ef
 def wait_until_due(sighting: Sighting, staging: Staging) -> int:
     """Wait until the reaction is due, and return that moment."""
     due = sighting.at + int(staging.delay_s * 1e9)
-    threading.Event().wait((due - time.monotonic_ns()) / 1e9)  # the planned delay, not a wait for an event
+    time.sleep(max(0.0, (due - time.monotonic_ns()) / 1e9))
     return due
 
 

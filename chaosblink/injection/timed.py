@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -23,7 +22,7 @@ def pause_briefly(target: Target, selector: str, ttl: float, seconds: float) -> 
     """Freeze a server, and thaw it `seconds` after the freeze took effect."""
     _check_length(seconds)
     effect = inject(target, "pause", selector, ttl)
-    _wait(effect, seconds)
+    _sleep_until(effect, seconds)
     driver.undo(target, journal.path(target, effect.id))
     return effect
 
@@ -66,9 +65,9 @@ def _proven(
     goal = None
     if servers.leader_runs_ahead:
         servers.advance(partial(servers.ask, leader))
-        _wait(lag, seconds / 2)
+        _sleep_until(lag, seconds / 2)
         goal = offset(leader)
-    _wait(lag, seconds)
+    _sleep_until(lag, seconds)
     if goal is None:
         return f"the lag is proven: packets from {leader.name} to its followers were dropped"
     with ThreadPoolExecutor() as pool:
@@ -84,5 +83,7 @@ def _check_length(seconds: float) -> None:
         raise FaultError(f"seconds takes {_SHORTEST_S:g} to {_LONGEST_S:g}, not {seconds:g}")
 
 
-def _wait(effect: Effect, seconds: float) -> None:
-    threading.Event().wait(seconds - (time.monotonic_ns() - effect.t0) / 1e9)  # a planned time, not a wait for an event
+def _sleep_until(effect: Effect, seconds: float) -> None:
+    """Sleep until `seconds` after the fault took effect."""
+    elapsed_s = (time.monotonic_ns() - effect.t0) / 1e9
+    time.sleep(max(0.0, seconds - elapsed_s))

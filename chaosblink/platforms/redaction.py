@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from chaosblink.platforms.kubernetes import names
+from chaosblink.system.locations import MOUNTED
 from chaosblink.system.redaction import redacted, ways_to_write
 from chaosblink.system.state import state_root
 
@@ -19,7 +19,7 @@ def without_secrets(text: str, known: Iterable[str] = ()) -> str:
 
 def _secrets() -> Iterator[bytes]:
     """Yield every secret of a platform that this process may have read, in all its encodings."""
-    for folder in (names.MOUNTED / "secrets", *state_root().glob("*/secrets")):
+    for folder in (MOUNTED / "secrets", *state_root().glob("*/secrets")):
         with contextlib.suppress(OSError, ValueError):  # another user's, or half written
             for file in filter(Path.is_file, folder.iterdir()):
                 yield from (writing for secret in _secrets_in(file) for writing in ways_to_write(secret))

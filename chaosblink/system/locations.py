@@ -15,3 +15,5 @@ EXPERIMENTS = ROOT / "experiments"
 LOADTESTS = ROOT / "loadtests"
 RUNS = (ROOT if IN_CHECKOUT else Path()) / "reports" / "runs"
 """Where run folders are made: in the checkout, or in the folder from which an installed `chaosblink` is called."""
+MOUNTED = Path("/etc/chaosblink")
+"""The folder in the suite's pods with secrets/, ca/, agent/ (TLS of runs) and values/."""

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -69,7 +70,10 @@ def main(namespace: str, calls: str, injection: str, folder: str = "", *named: s
 def until_one_escapes(strace: subprocess.Popen[str], namespace: int) -> None:
     """Wait until strace has ended, or has attached and misses a process twice in a row."""
     before: set[int] = set()
-    while not threading.Event().wait(LOOK_S) and strace.poll() is None:
+    while True:
+        time.sleep(LOOK_S)
+        if strace.poll() is not None:
+            return
         found = members(namespace) - {strace.pid}
         free = {pid for pid in found if not tracer_of(pid)}
         if free & before:

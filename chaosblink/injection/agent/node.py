@@ -14,7 +14,7 @@ import psutil
 
 from chaosblink.injection import journal
 from chaosblink.injection.agent.hold import POD_LOGS, Hold
-from chaosblink.injection.agent.partition import Network, Partition, Places, _is_own, own_addresses
+from chaosblink.injection.agent.partition import Network, Partition, Places, is_own_network, own_addresses
 from chaosblink.observer.processes import Process, ProcessTable
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 
@@ -242,7 +242,7 @@ class Node(Subjects[Pod]):
 
     def has_own_network(self, instance: Instance) -> bool:
         """Return whether the pod is there, and does not use its node's network."""
-        return (network := self._network(instance)) is not None and not _is_own(network)
+        return (network := self._network(instance)) is not None and not is_own_network(network)
 
     def spared(self) -> list[str]:
         """Return the addresses from which the kubelet probes the pods."""

@@ -68,7 +68,7 @@ class Partition:
 
     def mend(self, network: Network) -> None:
         """Remove all rules; no error if there are none."""
-        if not _is_own(network):
+        if not is_own_network(network):
             _remove_tables(network, TABLE, KNOCKS)
 
     def run(self, network: Network, commands: str) -> str:
@@ -96,13 +96,14 @@ def _file(network: Network) -> Path:
     return network if isinstance(network, Path) else Path(f"/proc/{network}/ns/net")
 
 
-def _is_own(network: Network) -> bool:
+def is_own_network(network: Network) -> bool:
+    """Return whether a network namespace is that of this process, as for a pod with `hostNetwork`."""
     return _file(network).exists() and _file(network).samefile("/proc/self/ns/net")
 
 
 def replace_table(network: Network, lines: list[str], table: str = TABLE) -> None:
     """Replace the table's contents with these chains and rules in one step."""
-    if _is_own(network):
+    if is_own_network(network):
         raise PlatformError("the victim uses its node's network, so the whole node would be cut off")
     reset = [f"add table {table}", f"delete table {table}", f"add table {table}"]
     _nft(network, ["-f", "-"], "\n".join([*reset, *lines]))

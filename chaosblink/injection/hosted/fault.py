@@ -17,7 +17,6 @@ from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.faults.verbs import Span
 from chaosblink.injection import after_start
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.hosts import other_servers
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, Shell, assigned
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
@@ -86,9 +85,7 @@ class HostedFault:
         server = self._target.server(instance)
         if (life := server.lifetime()) is None:
             raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
-        if why := other_servers.refusal(self._target, instance.name, self.builds_on or self.name) or self.refusal(
-            server
-        ):
+        if why := self._target.cannot_hit(instance.name, self.builds_on or self.name) or self.refusal(server):
             raise FaultError(why)
         place = {"component": instance.component, "server": server.name, "entry": server.entry}
         return Victim(instance.name, life.pid, life.started, {}, place | {"token": secrets.token_hex(4)})

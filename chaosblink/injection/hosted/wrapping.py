@@ -116,7 +116,7 @@ class _Wrapper(HostedFault):
         try:
             self._run(victim, "undo", 2 * UNDOING_S)
         except Failed as error:
-            after_start._tell(f"{victim.instance} did not come back: {error}")
+            after_start.tell_user(f"{victim.instance} did not come back: {error}")
             raise
         life = server_behind(victim).lifetime()
         with nullcontext() if life and life.pid == victim.pid else after_start.helped(self._target, victim):

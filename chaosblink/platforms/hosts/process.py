@@ -22,11 +22,6 @@ def own_network_id() -> str:
 class Process(HostedServer):
     """A server on this machine. `{name}` in its unit, pid files and commands stands for its name."""
 
-    @property
-    def short_name(self) -> str:
-        """The name without the user of an ssh destination."""
-        return self.name.rpartition("@")[2]
-
     def functions(self) -> str:
         if "unit" in self.entry:
             own = assigned(unit=self._unit) + script("unit")

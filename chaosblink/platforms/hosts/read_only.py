@@ -48,8 +48,9 @@ def opened(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarg
     """Yield the target, whose secrets go into a private folder. Only a container engine is still called with sudo."""
     plain = {kind: part.written | {"sudo": False} for kind, part in parts.items() if part.place != CONTAINERS}
     try:
-        target = (_ReadOnly if file else _Discovered).of(file or private, Parts(parts.content | plain))
-        target._private = private
+        target_class = _ReadOnly if file else _Discovered
+        target = target_class.of(file or private, Parts(parts.content | plain))
+        target.keep_secrets_in(private)
         forget_network()
         yield target
     finally:

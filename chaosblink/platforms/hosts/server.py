@@ -53,6 +53,11 @@ class HostedServer:
         """The host on which commands act on the server."""
         return Host.of(self.entry)
 
+    @property
+    def short_name(self) -> str:
+        """The name without the user of an ssh destination."""
+        return self.name.rpartition("@")[2]
+
     def functions(self) -> str:
         """Return the shell text that defines the server's variables and functions."""
         raise NotImplementedError
@@ -133,7 +138,7 @@ class HostedServer:
     @cached_property
     def _log_file(self) -> str:
         if isinstance(named := self.entry.get(LOG), str):
-            return named.replace("{name}", self.name.rpartition("@")[2])
+            return named.replace("{name}", self.short_name)
         return self.shell.run("usual_log") if "pid_file" in self.entry else ""
 
     def firewall_tool(self, **way: str) -> str:

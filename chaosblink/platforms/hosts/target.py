@@ -24,6 +24,7 @@ from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Se
 from chaosblink.platforms.file.path_keys import without_header_values
 from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.file.platform_file import Part, Parts
+from chaosblink.platforms.file.server_keys import READY
 from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, reach
 from chaosblink.platforms.hosts.endpoint import Endpoint
@@ -94,6 +95,10 @@ class HostsTarget(FileTarget):
         target = cls(state=summary.parents[1], **json.loads(summary.read_text(encoding="utf-8")))
         target._in_use = True
         return target
+
+    def keep_secrets_in(self, folder: Path) -> None:
+        """Write the accounts to this folder instead of the state folder."""
+        self._private = folder
 
     @property
     def secret_folders(self) -> tuple[Path, Path]:
@@ -194,7 +199,21 @@ class HostsTarget(FileTarget):
 
     def lacks(self, component: str) -> list[str]:
         """Return a line if the file has no such component, or for each server that its `ready` command rejects."""
-        return [*other_servers.not_ready(self, component)] if component in self.parts else [self.why_absent(component)]
+        if component not in self.parts:
+            return [self.why_absent(component)]
+        command = self.parts[component].written.get(READY, "")
+        if not shlex.split(command):
+            return []
+        failing = [each for each in self.instances(component) if not self._is_ready(each, command)]
+        return [f"{each.name} is not ready ({component}.{READY} fails)" for each in failing]
+
+    def _is_ready(self, instance: Instance, command: str) -> bool:
+        words = other_servers.ready_command(self.server(instance), command)
+        try:
+            self.output_of(instance, words, other_servers.READY_WITHIN_S)
+        except PlatformError:  # its output may hold secrets
+            return False
+        return True
 
     def cannot(self, fault: str) -> str:
         if self.parts.managed:
@@ -205,6 +224,21 @@ class HostsTarget(FileTarget):
             return f"{fault} is not possible outside a cluster"
         return self._remembered(f"cannot-{fault}", lambda: self._refusal(fault))
 
+    def cannot_hit(self, name: str, fault: str) -> str:
+        """Return why a server of the file's `servers` does not allow a fault; empty if it does, or for a product's.
+
+        Such a server must not keep the stores from being tested, so `cannot` does not ask it.
+        """
+        kind, server = self.servers[name]
+        if not is_other(kind):
+            return ""
+        try:
+            if not (why := server.cannot(fault)) and fault == "isolate":
+                self.network(name)
+        except PlatformError as error:
+            return str(error)
+        return why
+
     def cannot_restart_in_partition(self) -> str:
         if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self._of_products):
             return ""
@@ -213,7 +247,10 @@ class HostsTarget(FileTarget):
     def network(self, name: str) -> dict[str, str]:
         """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
         if name not in self._of_products:
-            return self._remembered(f"network-{name}", lambda: other_servers.network(self, name))
+            all_servers = [server for _, server in self.servers.values()]
+            return self._remembered(
+                f"network-{name}", lambda: other_servers.network(self.servers[name][1], all_servers)
+            )
         return self._remembered("networks", self._networks)[name]
 
     def output_of(self, instance: Instance, words: list[str], within: float) -> str:

@@ -108,7 +108,7 @@ def keep_contact(agent: Agent) -> None:
         while True:
             with contextlib.suppress(PlatformError):  # a restarting agent undoes all faults on its own
                 agent.ask("contact", {})
-            threading.Event().wait(CONTACT_EVERY_S)
+            time.sleep(CONTACT_EVERY_S)
 
     if agent.node not in _kept:
         _kept[agent.node] = threading.Thread(target=tell, daemon=True)

@@ -176,7 +176,7 @@ def _remedy(part: Part, name: str, has: list[str]) -> str:
 
 def problems(api: Api, parts: Parts) -> Iterator[str]:
     """Yield one line for each thing that the file names and the cluster lacks."""
-    yield from _of_parts(api, parts, credentials, _find_service)
+    yield from problems_of_parts(api, parts, credentials, _find_service)
     for source in path_keys.sources(parts.paths):
         try:
             _in_header(api, parts, "paths", source)
@@ -186,7 +186,7 @@ def problems(api: Api, parts: Parts) -> Iterator[str]:
             yield str(error)
 
 
-def _of_parts(api: Api, parts: Parts, *steps: Callable[[Api, Part], object]) -> Iterator[str]:
+def problems_of_parts(api: Api, parts: Parts, *steps: Callable[[Api, Part], object]) -> Iterator[str]:
     """Yield why a part has no pods, or else the error of each step."""
     for part in parts.values():
         for step in (_find_pods, *steps):

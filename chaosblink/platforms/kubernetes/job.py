@@ -6,7 +6,7 @@ import json
 import os
 import secrets
 import sys
-import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -134,7 +134,7 @@ class Job:
             [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
             if "running" not in state:
                 return
-            threading.Event().wait(_RESUME_AFTER_S)  # a stream may keep breaking
+            time.sleep(_RESUME_AFTER_S)  # a stream may keep breaking
 
     def _exit_code(self) -> int:
         try:

@@ -136,7 +136,7 @@ class Lease:
             f"{_machine(other)} held the platform last; checking for up to {lasts} s if it still does", file=sys.stderr
         )
         while True:
-            threading.Event().wait(WATCHED_EVERY_S)
+            time.sleep(WATCHED_EVERY_S)
             asked = time.monotonic()
             holder = self._read()
             if self._seen["spec"] != spec:

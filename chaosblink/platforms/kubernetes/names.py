@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
+from chaosblink.system.locations import MOUNTED as MOUNTED
 
 NAMESPACE = "chaosblink"
 LABEL, ALLOWED = "chaosblink.io/chaos", "allowed"
@@ -22,8 +23,6 @@ VOLUME = "chaosblink-runs"
 
 CLUSTER = "CHAOSBLINK_CLUSTER"
 """Variable in the suite's pods: UID of the namespace kube-system, which identifies the intended cluster."""
-MOUNTED = Path("/etc/chaosblink")
-"""Folder in the suite's pods with secrets/, ca/, agent/ (TLS of runs) and values/."""
 KEPT = Path("/var/lib/chaosblink")
 """Persistent volume in the suite's pods, with state/ and runs/."""
 WITHOUT_RULES = "without-rules"

@@ -24,7 +24,7 @@ class _Forwarded(FileTarget):
 
     def __init__(self, api: Api, parts: Parts, private: Path) -> None:
         self._api, self.parts, self.settings, self._private = api, parts, parts.content, private
-        refuse(described._of_parts(api, parts, described.credentials))
+        refuse(described.problems_of_parts(api, parts, described.credentials))
         members = described.Selected(api, parts).members()
         self._services = self.use_services(self.look_up_services(self._service))
         self.tunnels = [(each, Tunnel(api, each, each.instance.port)) for each in members]

@@ -1,8 +1,10 @@
-"""BlinkChamber's kinds of server."""
+"""BlinkChamber's components: `ALL` has the class of each kind of server that our chart deploys.
+
+Each class is a `Server` of the engine and a `Deployed`, which adds what is needed to start it on a local platform.
+"""
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Iterator, Mapping
 
 from blinkchamber.components.deployed import Deployed
@@ -12,28 +14,47 @@ from chaosblink.instances import PlatformError
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
-OF_THE_ENGINE = {name: name for name in ("identity", "postgresql", "redis", "vault")} | {"sentinel": "redis"}
-"""The engine's products, each with the module here that has a subclass which knows our chart."""
 _WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
 
 
-def _deployed(kind: type[Server]) -> type[Deployed]:
+def _deployed(server_class: type[Server]) -> type[Deployed]:
     """Give a plain `Server` the chart's defaults, with the same class each time."""
-    if issubclass(kind, Deployed):
-        return kind
-    if kind not in _WITH_DEFAULTS:
-        _WITH_DEFAULTS[kind] = type(kind.__name__, (kind, Deployed), {})
-    return _WITH_DEFAULTS[kind]
+    if issubclass(server_class, Deployed):
+        return server_class
+    if server_class not in _WITH_DEFAULTS:
+        _WITH_DEFAULTS[server_class] = type(server_class.__name__, (server_class, Deployed), {})
+    return _WITH_DEFAULTS[server_class]
+
+
+def _subclass_for_chart(name: str) -> type[Deployed] | None:
+    """Return our subclass of one of the engine's products; None for any other component."""
+    if name == "identity":
+        from blinkchamber.components.identity import Identity
+
+        return Identity
+    if name == "postgresql":
+        from blinkchamber.components.postgresql import Postgresql
+
+        return Postgresql
+    if name in ("redis", "sentinel"):
+        from blinkchamber.components.redis import Redis, Sentinel
+
+        return Redis if name == "redis" else Sentinel
+    if name == "vault":
+        from blinkchamber.components.vault import Vault
+
+        return Vault
+    return None
 
 
 class _Components(Mapping[str, type[Deployed]]):
-    """Imports a component only when it is needed."""
+    """The classes by component. A module is imported only when its class is needed, to keep start-up short."""
 
     def __getitem__(self, name: str) -> type[Deployed]:
         if name not in NAMES:
             raise KeyError(name)
-        if name in OF_THE_ENGINE:
-            return _deployed(getattr(importlib.import_module(f"{__name__}.{OF_THE_ENGINE[name]}"), name.title()))
+        if subclass := _subclass_for_chart(name):
+            return subclass
         if name not in KNOWN:
             raise PlatformError(f"{name} has a start script: name its class in the entry point chaosblink.components")
         return _deployed(KNOWN[name])
@@ -45,7 +66,7 @@ class _Components(Mapping[str, type[Deployed]]):
         return len(NAMES)
 
     def __or__(self, more: Mapping[str, type[Server]]) -> dict[str, type[Deployed]]:
-        return {**self, **{name: _deployed(kind) for name, kind in more.items()}}
+        return {**self, **{name: _deployed(server_class) for name, server_class in more.items()}}
 
 
 ALL = _Components()

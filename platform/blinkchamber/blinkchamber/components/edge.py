@@ -12,10 +12,9 @@ from chaosblink.instances import Instance, PlatformError
 if TYPE_CHECKING:
     import httpx
 
-    from chaosblink.components import https
     from chaosblink.platforms import Target
 else:
-    httpx, https = Library("httpx"), Library("chaosblink.components.https")
+    httpx = Library("httpx")
 
 METRICS_PORT = 8404
 HOST = "identity.blinkchamber.test"
@@ -42,11 +41,15 @@ class Edge(Deployed):
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
         """An HTTP client of the entrance, or of one instance."""
+        from chaosblink.components import https  # httpx is slow to import
+
         address = (instance.address, instance.port) if instance else self.target.endpoint("identity")
         return https.client(self.target, *address, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
         """Version of HAProxy, from its exporter."""
+        from chaosblink.components import https  # httpx is slow to import
+
         try:
             with https.plain(instance.address, METRICS_PORT) as asked:
                 metrics = asked.get("/metrics").text

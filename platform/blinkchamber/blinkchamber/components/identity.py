@@ -16,10 +16,8 @@ from chaosblink.products.identity import server
 
 if TYPE_CHECKING:
     import httpx
-
-    from chaosblink.components import https
 else:
-    httpx, https = Library("httpx"), Library("chaosblink.components.https")
+    httpx = Library("httpx")
 
 HOST = server.HOST
 
@@ -49,6 +47,8 @@ class Identity(server.Identity, Deployed):
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
         """An HTTP client through the edge, or of one node."""
+        from chaosblink.components import https  # httpx is slow to import
+
         if instance and not os.environ.get(TRUSTED_CA):
             plain = https.plain(instance.address, instance.port)
             plain.headers["Host"] = HOST  # ZITADEL finds its instance by it

@@ -16,10 +16,9 @@ from chaosblink.products.vault import server
 if TYPE_CHECKING:
     import hvac
 
-    from chaosblink.components import https
     from chaosblink.platforms import Target
 else:
-    hvac, https = Library("hvac"), Library("chaosblink.components.https")
+    hvac = Library("hvac")
 
 HOST = server.HOST
 TAKEOVER_MS = 1000.0
@@ -51,6 +50,8 @@ class Vault(server.Vault, Deployed):
 
     def client(self, instance: Instance | None = None) -> hvac.Client:
         """An hvac client without a token, through the edge or of one server."""
+        from chaosblink.components import https  # httpx is slow to import
+
         address, port = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
         # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
         opened = hvac.Client(

@@ -6,15 +6,11 @@ from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group
-from chaosblink.components.server import Answer, Bound, Http, Known, Library, Page
+from chaosblink.components.server import Answer, Bound, Http, Known, Page
 from chaosblink.instances import Instance
 
 if TYPE_CHECKING:
     import httpx
-
-    from chaosblink.components import https
-else:
-    https = Library("chaosblink.components.https")
 
 HOST = "app.blinkchamber.test"
 
@@ -37,6 +33,8 @@ class Videoapp(Deployed):
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
         """An HTTP client through the edge, or of one instance."""
+        from chaosblink.components import https  # httpx is slow to import
+
         if instance:
             return https.plain(instance.address, instance.port)
         return https.client(self.target, *self.target.endpoint("identity"), host=HOST)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkgutil import resolve_name
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from blinkchamber.local import network
@@ -12,13 +12,6 @@ from chaosblink.instances import Instance
 
 if TYPE_CHECKING:
     from chaosblink.injection.staged import Staging
-
-_OWN = {
-    "delay": "blinkchamber.faults.delay:Delay",
-    "full-disk": "blinkchamber.faults.full_disk:FullDisk",
-    "packet-loss": "blinkchamber.faults.packet_loss:PacketLoss",
-}
-"""These replace the engine's faults, because a local platform knows each data folder and owns the bridge."""
 
 
 class LocalDriver(faults.Driver):
@@ -36,8 +29,8 @@ class LocalDriver(faults.Driver):
         return f"{name} needs {missing}" if (missing := _lacks(name)) else ""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
-        if name in _OWN:
-            return faults.made(name, resolve_name(_OWN[name]), self.target, arguments)
+        if replacement := _replacement(name):
+            return faults.made(name, replacement, self.target, arguments)
         return super().fault(name, arguments, ttl)
 
     def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
@@ -47,12 +40,32 @@ class LocalDriver(faults.Driver):
         return by_logs(self.target, staging, old, ttl)
 
 
+def _replacement(name: str) -> Callable[..., Fault] | None:
+    """Return our class for one of the engine's faults; None if the engine's own class is used.
+
+    A local platform can do better because it knows each data folder and owns the bridge between its servers.
+    """
+    if name == "delay":
+        from blinkchamber.faults.delay import Delay
+
+        return Delay
+    if name == "full-disk":
+        from blinkchamber.faults.full_disk import FullDisk
+
+        return FullDisk
+    if name == "packet-loss":
+        from blinkchamber.faults.packet_loss import PacketLoss
+
+        return PacketLoss
+    return None
+
+
 def _lacks(name: str) -> str:
     """Return what this machine lacks for a fault, which its class may tell with `lacks`."""
     from chaosblink.faults.disks import DiskFault
 
-    kind = resolve_name(_OWN[name]) if name in _OWN else faults.class_of(name)
-    if issubclass(kind, DiskFault):
+    fault_class: Any = _replacement(name) or faults.class_of(name)
+    if issubclass(fault_class, DiskFault):
         why = network.trial("strace -qq --trace=none true")
         return why and f"strace, which `make packages` installs, and the right to trace ({why})"
-    return str(kind.lacks()) if hasattr(kind, "lacks") else ""
+    return str(fault_class.lacks()) if hasattr(fault_class, "lacks") else ""
