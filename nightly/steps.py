@@ -60,7 +60,7 @@ def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     """Run a step. If it was interrupted before, that attempt is kept beside it."""
     _check_code(tested)
     is_left = any(_OWN_PLATFORM in each for each in step.commands) and state_of(NAME).exists()
-    if is_left and creator.of(state_of(NAME)) != CREATOR:
+    if is_left and creator.recorded_in(state_of(NAME)) != CREATOR:
         raise PlatformError(
             f"a night needs the name {NAME!r}, and did not create the platform that has it: "
             f"remove that with `chaosblink down --name {NAME}`, and give yours another --name"

@@ -287,8 +287,8 @@ def _progress(config: pytest.Config) -> Callable[[str], None]:
 
 
 @pytest.fixture(scope="class")
-def told(request: pytest.FixtureRequest) -> Callable[[str], None]:
-    """Print the progress of a long test."""
+def show_progress(request: pytest.FixtureRequest) -> Callable[[str], None]:
+    """Return a function that prints the progress of a long test."""
     capture: Any = request.config.pluginmanager.getplugin("capturemanager")
 
     def tell(text: str) -> None:
@@ -299,10 +299,12 @@ def told(request: pytest.FixtureRequest) -> Callable[[str], None]:
 
 
 @pytest.fixture(scope="class")
-def sent(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, told: Callable[[str], None]) -> Sent:
+def sent(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, show_progress: Callable[[str], None]
+) -> Sent:
     """Send the class's mails or films (`sent_are`) during a series of kills, once for all its tests."""
     from blinkchamber.conformance.soak_clients import soak_clients  # no other run needs its imports
 
     option, folder = request.config.getoption, tmp_path_factory.mktemp("soak")
     target, seed = open_target(option("--platform")), option("--seed") or 1
-    return soak_clients(target, request.cls.sent_are, option("--soak"), seed, folder, told)
+    return soak_clients(target, request.cls.sent_are, option("--soak"), seed, folder, show_progress)

@@ -12,10 +12,10 @@ from chaosblink.platforms import open_target
 
 
 @pytest.fixture(scope="class")
-def soaked(request: pytest.FixtureRequest, told: Callable[[str], None]) -> Soaked:
+def soaked(request: pytest.FixtureRequest, show_progress: Callable[[str], None]) -> Soaked:
     """Send the events, once for the whole class."""
     option = request.config.getoption
-    return soak(open_target(option("--platform")), option("--soak"), option("--seed") or 1, told)
+    return soak(open_target(option("--platform")), option("--soak"), option("--seed") or 1, show_progress)
 
 
 @pytest.mark.soak

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from blinkchamber.clients.credentials import login_route
+from blinkchamber.clients.credentials import route_with_client_ids
 from blinkchamber.components.identity import HOST, is_stand_in
 from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.clients.spec import secret
@@ -32,7 +32,7 @@ def stand_in(request: pytest.FixtureRequest, shared_platform: Target) -> None:
 @pytest.fixture(scope="session")
 def issuer(shared_platform: Target) -> Iterator[Issuer]:
     """Yield the issuer, reached through the edge with TLS."""
-    route = login_route(shared_platform)
+    route = route_with_client_ids(shared_platform)
     token = secret(route.login_client_token_file)
     api_secret = secret(route.api_secret_file) if route.api_secret_file else token
     ids = route.client_id, route.api_client_id, route.login_client_id

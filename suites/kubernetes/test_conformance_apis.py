@@ -44,14 +44,14 @@ def warnings(client: httpx.Client, path: str) -> list[str]:
 
 def test_the_server_does_warn_of_what_is_deprecated(target: Target) -> None:
     """Otherwise the absence of warnings would prove nothing."""
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         assert "deprecated" in " ".join(warnings(client, "/api/v1/componentstatuses"))
 
 
 def test_nothing_of_the_release_uses_a_deprecated_api(target: Target) -> None:
     used = {(each["apiVersion"], each["kind"]) for each in manifest(target)}
     found = {}
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         for version, kind in sorted(used):
             place = "" if kind in CLUSTER_WIDE else "namespaces/blinkchamber/"
             path = f"/{root(version)}/{place}{plural(kind)}"
@@ -77,5 +77,5 @@ def test_what_is_there_was_written_with_versions_the_chart_names(target: Target)
             if one["metadata"].get("labels", {}).get(chart_names.PART_OF[0]) != chart_names.PART_OF[1]:
                 continue
             written = {entry["apiVersion"] for entry in one["metadata"].get("managedFields", [])}
-            odd += [f"{kind} {cluster.called(one)}: {other}" for other in written - {version}]
+            odd += [f"{kind} {cluster.full_name(one)}: {other}" for other in written - {version}]
     assert odd == []

@@ -67,7 +67,7 @@ def reached(address: str, port: int) -> bool:
 @pytest.fixture
 def enforced(target: Target) -> None:
     """Skip tests of forbidden connections if a pod can be reached although deny-by-default forbids it."""
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         pod = client.get(f"/api/v1/namespaces/identity/pods/{chart_names.STRANGER}").raise_for_status().json()
     assert ready(pod), f"{chart_names.STRANGER} does not listen, so a failed connection would prove nothing"
     if reached(pod["status"]["podIP"], LISTENING):
@@ -114,7 +114,7 @@ def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
     known = places(target)
     where = ("identity", chart_names.STRANGER, "stranger")
     command = ["python", "-c", TRIES, json.dumps(list(known))]
-    found = json.loads(output_of(cluster.of(target).api, where, command, within=30))
+    found = json.loads(output_of(cluster.as_release(target).api, where, command, within=30))
     public = {(name, port) for name, ports in OPEN_TO_ALL.items() if target.instances(name) for port in ports}
     assert {(known[address, port].component, port) for address, port in found} == public
 

@@ -32,7 +32,7 @@ def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
     found = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == component]
     assert found, f"no pod of {component} runs"
     return [
-        (cluster.called(pod), next(box for box in pod["spec"]["containers"] if box["name"] == component))
+        (cluster.full_name(pod), next(box for box in pod["spec"]["containers"] if box["name"] == component))
         for pod in found
     ]
 
@@ -48,12 +48,12 @@ def test_every_instance_carries_the_platforms_label(target: Target) -> None:
 
 def test_every_pod_of_the_platforms_namespaces_carries_it_too(target: Target) -> None:
     label, value = chart_names.PART_OF
-    assert [cluster.called(p) for p in cluster.pods(target) if p["metadata"]["labels"].get(label) != value] == []
+    assert [cluster.full_name(p) for p in cluster.pods(target) if p["metadata"]["labels"].get(label) != value] == []
 
 
 def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) -> None:
     lacking = [
-        f"{cluster.called(pod)} {box['name']}: {kind} {what}"
+        f"{cluster.full_name(pod)} {box['name']}: {kind} {what}"
         for pod in cluster.pods(target)
         for box in cluster.containers(pod)
         for kind in ("requests", "limits")
@@ -120,17 +120,17 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
     """The exception is the edge of the suite's own clients."""
     if not target.settings["scheduling"]["avoidSuiteNode"]:
         does_not_apply("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         answer = client.get("/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE}=true"}).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
     assert suites
     there = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
-    assert [cluster.called(pod) for pod in there if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
+    assert [cluster.full_name(pod) for pod in there if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
 
 
 def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:
     edges = {instance.node for instance in deployed(target, "edge")}
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         service = client.get("/api/v1/namespaces/ingress/services/edge").raise_for_status().json()
     if service["spec"].get("trafficDistribution") != "PreferSameNode":
         pytest.skip("clients use any edge: edge.everyNode is false, or Kubernetes is older than 1.34")
@@ -142,7 +142,7 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
     for pod in cluster.pods(target):
         whole = pod["spec"].get("securityContext", {})
         for box in cluster.containers(pod):
-            name, mine = f"{cluster.called(pod)} {box['name']}", box.get("securityContext", {})
+            name, mine = f"{cluster.full_name(pod)} {box['name']}", box.get("securityContext", {})
             as_root = pod["metadata"]["labels"].get("app.kubernetes.io/component") in chart_names.STARTS_AS_ROOT
             assert mine.get("runAsNonRoot", whole.get("runAsNonRoot")) is not as_root, name
             assert mine.get("allowPrivilegeEscalation") is False, name
@@ -154,7 +154,7 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
 
 
 def test_no_namespace_of_the_platform_admits_more(target: Target) -> None:
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         for namespace in chart_names.PLATFORM_NAMESPACES:
             labels = client.get(f"/api/v1/namespaces/{namespace}").raise_for_status().json()["metadata"]["labels"]
             admits = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"

@@ -9,10 +9,10 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import cert_manager
-from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
+from blinkchamber.cluster.generated import CERTIFICATES, SECRETS_BY_NAMESPACE, SERVERS
 from blinkchamber.cluster.release_listing import PART_OF, PORTS
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import does_not_apply, each, has_token
+from blinkchamber.conformance.exposure import component_parameters, does_not_apply, has_token
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 
@@ -61,13 +61,15 @@ NEEDED: dict[tuple[str, str], set[Right]] = {
     ("ingress/edge", "identity"): {("watch", "discovery.k8s.io/endpointslices", "*")},
 }
 """Necessary rights by account and namespace."""
-for namespace in HOLDERS:
+for namespace in SECRETS_BY_NAMESPACE:
     changed = {
         ("/configmaps", chart_names.CA),
         *(("/secrets", name) for place, name, _ in CERTIFICATES if place == namespace),
         *(("/secrets", cert_manager.ISSUER) for place in cert_manager.NAMESPACES if place == namespace),
     }
-    NEEDED["blinkchamber/certificates", namespace] = {(verb, *each) for verb in ("get", "patch") for each in changed}
+    NEEDED["blinkchamber/certificates", namespace] = {
+        (verb, *component_parameters) for verb in ("get", "patch") for component_parameters in changed
+    }
 NEEDED["blinkchamber/certificates", "blinkchamber"].add(("patch", "apps/deployments", chart_names.INJECTOR))
 NEEDED_EVERYWHERE = {
     "blinkchamber/vault": REVIEWS,
@@ -83,7 +85,7 @@ def token_of(target: Target, account: str) -> str:
     """Return a token of `namespace/name`; skip the test if the account's component or the chart's test is off."""
     namespace, _, name = account.partition("/")
     try:
-        return cluster.of(target).account_token(namespace, name)
+        return cluster.as_release(target).account_token(namespace, name)
     except PlatformError as error:
         if name in ("platform-test", *SERVERS) and "nothing found" in str(error):
             does_not_apply(
@@ -93,7 +95,7 @@ def token_of(target: Target, account: str) -> str:
 
 
 def test_no_account_is_left_out_here(target: Target) -> None:
-    found = {cluster.called(one) for one in cluster.listed(target, "api/v1:serviceaccounts")}
+    found = {cluster.full_name(one) for one in cluster.listed(target, "api/v1:serviceaccounts")}
     further = {f"{server['namespace']}/{name}" for name, server in SERVERS.items()}  # only if the component is enabled
     assert (found - further) | {"database/platform-test"} == set(ACCOUNTS) - further
 
@@ -116,7 +118,7 @@ def rights(client: httpx.Client, namespace: str) -> set[Right]:
 
 @pytest.mark.parametrize("account", ACCOUNTS)
 def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: str) -> None:
-    with cluster.asking(target, token_of(target, account)) as client:
+    with cluster.api_client(target, token_of(target, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
             if account == "ingress/edge" and not target.settings["zitadel"]["enabled"]:
@@ -149,7 +151,7 @@ def test_an_account_tries_what_it_may_not(target: Target, account: str) -> None:
         "metadata": {"name": "nobody"},
         "spec": {"containers": [{"name": "nobody", "image": "nobody"}]},
     }
-    with cluster.asking(target, token_of(target, account)) as client:
+    with cluster.api_client(target, token_of(target, account)) as client:
         assert who_am_i(client) == f"system:serviceaccount:{namespace}:{name}", "the token belongs to another account"
         for method, path, verb, resource in FORBIDDEN:
             place = "/" + path.format(namespace=namespace)
@@ -184,13 +186,13 @@ def test_vault_may_have_tokens_reviewed(target: Target) -> None:
     """Kubernetes auth would not work without this."""
     shown = token_of(target, "identity/zitadel")
     body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": shown}}
-    with cluster.asking(target, token_of(target, "blinkchamber/vault")) as client:
+    with cluster.api_client(target, token_of(target, "blinkchamber/vault")) as client:
         answer = client.post("/apis/authentication.k8s.io/v1/tokenreviews", json=body).raise_for_status().json()
     assert answer["status"]["user"]["username"] == "system:serviceaccount:identity:zitadel"
 
 
 def test_the_injector_may_watch_its_webhook(target: Target) -> None:
-    with cluster.asking(target, token_of(target, "blinkchamber/vault-agent-injector")) as client:
+    with cluster.api_client(target, token_of(target, "blinkchamber/vault-agent-injector")) as client:
         answer = client.get("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations")
     assert answer.status_code == 200
 
@@ -207,10 +209,10 @@ def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
         for box in cluster.containers(pod):
             mounted = tokens & {mount["name"] for mount in box.get("volumeMounts", [])}
             allowed = pod["spec"]["serviceAccountName"] in TOKENS_ARE_FOR or box["name"] == "vault-agent-init"
-            assert allowed or not mounted, f"{cluster.called(pod)} {box['name']}: {sorted(mounted)}"
+            assert allowed or not mounted, f"{cluster.full_name(pod)} {box['name']}: {sorted(mounted)}"
 
 
-@pytest.mark.parametrize("component", each(name for name in PORTS if name not in TOKENS_ARE_FOR))
+@pytest.mark.parametrize("component", component_parameters(name for name in PORTS if name not in TOKENS_ARE_FOR))
 def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str) -> None:
     found = {instance.name: has_token(target, instance) for instance in target.instances(component)}
     assert found
@@ -220,7 +222,7 @@ def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str
 def test_no_role_of_the_platform_names_everything(target: Target) -> None:
     group = "apis/rbac.authorization.k8s.io/v1"
     roles = cluster.listed(target, f"{group}:roles")
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         selector = {"labelSelector": PART_OF}
         roles += client.get(f"/{group}/clusterroles", params=selector).raise_for_status().json()["items"]
     assert roles
@@ -231,7 +233,7 @@ def test_no_role_of_the_platform_names_everything(target: Target) -> None:
 
 @pytest.mark.parametrize("account", [names.RUN_ACCOUNT, "chaosblink-agent"])
 def test_the_suites_own_accounts_make_no_pod_and_read_no_secret(target: Target, account: str) -> None:
-    with cluster.asking(target, cluster.of(target).account_token(names.NAMESPACE, account)) as client:
+    with cluster.api_client(target, cluster.as_release(target).account_token(names.NAMESPACE, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE):
             for verb, resource in (("create", "pods"), ("create", "pods/exec"), ("list", "secrets")):
                 where = f"namespaces/{namespace}"

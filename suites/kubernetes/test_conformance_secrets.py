@@ -30,7 +30,7 @@ def identitys(target: Target) -> list[dict[str, Any]]:
 
 def test_identitys_secrets_come_from_the_injector(target: Target) -> None:
     for pod in identitys(target):
-        name, annotations = cluster.called(pod), pod["metadata"]["annotations"]
+        name, annotations = cluster.full_name(pod), pod["metadata"]["annotations"]
         assert annotations.get("vault.hashicorp.com/agent-inject-status") == "injected", name
         assert "vault-agent-init" in [box["name"] for box in pod["spec"].get("initContainers", [])], name
         (server,) = [box for box in pod["spec"]["containers"] if box["name"] == "identity"]
@@ -42,7 +42,7 @@ def test_identitys_secrets_come_from_the_injector(target: Target) -> None:
 def test_identity_mounts_no_secret_of_kubernetes(target: Target) -> None:
     """All its secrets come from Vault."""
     for pod in identitys(target):
-        assert [volume["name"] for volume in pod["spec"]["volumes"] if "secret" in volume] == [], cluster.called(pod)
+        assert [volume["name"] for volume in pod["spec"]["volumes"] if "secret" in volume] == [], cluster.full_name(pod)
 
 
 def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
@@ -50,20 +50,20 @@ def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
         for box in cluster.containers(pod):
             given = [one for one in box.get("env", []) if "secretKeyRef" in one.get("valueFrom", {})]
             given += [one for one in box.get("envFrom", []) if "secretRef" in one]
-            assert given == [], f"{cluster.called(pod)} {box['name']}"
+            assert given == [], f"{cluster.full_name(pod)} {box['name']}"
 
 
 def test_no_secret_is_in_a_config_map(target: Target) -> None:
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     maps = cluster.listed(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
     assert len(maps) > len(chart_names.PLATFORM_NAMESPACES)
-    found = {cluster.called(one): exposure.named_in(_text(one), secrets) for one in maps}
+    found = {cluster.full_name(one): exposure.named_in(_text(one), secrets) for one in maps}
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 
 
 def test_no_secret_is_in_what_the_api_says_of_a_pod(target: Target) -> None:
-    secrets = exposure.writings(target)
-    found = {cluster.called(pod): exposure.named_in(_text(pod), secrets) for pod in cluster.pods(target)}
+    secrets = exposure.secret_forms(target)
+    found = {cluster.full_name(pod): exposure.named_in(_text(pod), secrets) for pod in cluster.pods(target)}
     assert found
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 
@@ -83,35 +83,35 @@ def _strings(content: Any) -> list[bytes]:
 
 def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
     """Include ended containers: the setup has seen all secrets, and the injector's init container identity's."""
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     read, found = 0, {}
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         for pod in cluster.pods(target):
             for box in cluster.containers(pod):
                 place = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}/log"
                 answer = client.get(place, params={"container": box["name"]}).raise_for_status()
                 read += len(answer.content)
                 if leaked := exposure.named_in(answer.content, secrets):
-                    found[f"{cluster.called(pod)} {box['name']}"] = leaked
+                    found[f"{cluster.full_name(pod)} {box['name']}"] = leaked
     assert read > 0
     assert found == {}
 
 
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     pods = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == "injector"]
     assert pods
     for pod in pods:
         place = (pod["metadata"]["namespace"], pod["metadata"]["name"], "injector")
-        told = output_of(cluster.of(target).api, place, ["cat", "/proc/1/environ"])
+        told = output_of(cluster.as_release(target).api, place, ["cat", "/proc/1/environ"])
         assert "AGENT_INJECT_VAULT_ADDR=" in told
-        assert exposure.named_in(told.encode(), secrets) == [], cluster.called(pod)
+        assert exposure.named_in(told.encode(), secrets) == [], cluster.full_name(pod)
 
 
 def logged_in(target: Target, role: str, account: str) -> tuple[int, dict[str, Any]]:
     """Log in to Vault by Kubernetes auth with the token of `namespace/name`; return status and answer."""
     namespace, _, name = account.partition("/")
-    shown = cluster.of(target).account_token(namespace, name)
+    shown = cluster.as_release(target).account_token(namespace, name)
     with vault_as(target) as nobody:
         answer = nobody.ask("POST", "auth/kubernetes/login", {"role": role, "jwt": shown})
     return answer.status_code, answer.json()
@@ -143,7 +143,7 @@ def test_vault_knows_no_role_it_was_not_given(target: Target) -> None:
 def test_vault_takes_no_token_it_cannot_have_reviewed(target: Target) -> None:
     """Use a well-formed token with a wrong signature."""
     _, namespace, account = APPLICATIONS["zitadel"]
-    head, body, signature = cluster.of(target).account_token(namespace, account).split(".")
+    head, body, signature = cluster.as_release(target).account_token(namespace, account).split(".")
     with vault_as(target) as nobody:
         forged = f"{head}.{body}.{signature[::-1]}"
         answer = nobody.ask("POST", "auth/kubernetes/login", {"role": APPLICATIONS["zitadel"][0], "jwt": forged})

@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from blinkchamber.clients.mail import CLIENT, compose, name, recognise, trust
+from blinkchamber.clients.mail import CLIENT, compose, id_of, recognise, trust
 from blinkchamber.components.mail import HOST, IMAP, POP3, STARTTLS, SUBMISSION
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.components import https
@@ -134,7 +134,7 @@ def test_a_mail_is_read_by_pop3(mailfront: Mail) -> None:
             mails = [b"\r\n".join(client.retr(n + 1)[1]) + b"\r\n" for n in range(client.stat()[0])]
         finally:
             client.quit()
-        return [recognise(mail) for mail in mails if name(mail) == identity]
+        return [recognise(mail) for mail in mails if id_of(mail) == identity]
 
     until(received, WITHIN_S, "the mail is read by POP3", every=0.2)
     assert received() == [identity]

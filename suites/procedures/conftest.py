@@ -14,7 +14,7 @@ from chaosblink.platforms import Target
 @pytest.fixture
 def kubectl(target: Target, record_property: Callable[[str, object], None]) -> Iterator[Kubectl]:
     """Yield kubectl for the selected cluster, and record the total time of the test's commands."""
-    made = Kubectl(cluster.of(target).api.cluster)
+    made = Kubectl(cluster.as_release(target).api.cluster)
     yield made
     record_property("measured", round(sum(seconds for _, seconds in made.done), 2))
     record_property("unit", "s")

@@ -15,7 +15,7 @@ def roles_when_redundant(target: Target) -> dict[str, str]:
     """Wait until every component is redundant, and return the role of each instance by its name."""
     lines: list[str] = []
     command = ["status", "--json", f"--within={WHOLE_WITHIN_S:g}"]
-    ReleaseJob(cluster.of(target).api, command, target.options).run_and_remove(lines.append)
+    ReleaseJob(cluster.as_release(target).api, command, target.options).run_and_remove(lines.append)
     assert "{" in lines, f"`chaosblink status` failed: {lines[-3:]}"
     status, _ = json.JSONDecoder().raw_decode("\n".join(lines[lines.index("{") :]))  # the log may also have warnings
     assert not status["not_redundant"], f"not redundant: {status['not_redundant']}"

@@ -75,7 +75,7 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
     held = {component: pods for component, pods in held.items() if pods.others}
     assert held, "every component has only one pod here, so there is no second eviction"
     codes: dict[str, set[int]] = {}
-    with cluster.asking(target) as client:
+    with cluster.api_client(target) as client:
         for component, pods in held.items():
             assert evict(client, pods.others[0], dry_run=True).status_code == 201, f"{component}: none was missing"
         try:
@@ -86,7 +86,9 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
             evicted = {pods.first["metadata"]["uid"] for pods in held.values()}
             until(lambda: not evicted & uids(target), ENDED_WITHIN_S, "the evicted pods end in time", 0.5)
             for pods in held.values():
-                until(partial(replaced, target, pods), WHOLE_WITHIN_S, f"{cluster.called(pods.first)} is replaced", 0.5)
+                until(
+                    partial(replaced, target, pods), WHOLE_WITHIN_S, f"{cluster.full_name(pods.first)} is replaced", 0.5
+                )
             roles_when_redundant(target)
     assert codes == {component: {429} for component in held}
 
@@ -127,7 +129,7 @@ def test_a_pod_that_is_not_ready_leaves_its_service_and_holds_its_fellows(target
         for one in SERVED:
             frozen, others[one], _ = fellows(target, one.component, roles)
             inject(target, "pause", f"{one.component}/={frozen['metadata']['name']}", ttl=60.0)
-        with cluster.asking(target) as client:
+        with cluster.api_client(target) as client:
             for one, pods in others.items():
                 sends_to(target, one, {pod["status"]["podIP"] for pod in pods}, "omits the frozen server")
                 codes[one.component] = {evict(client, pod, dry_run=True).status_code for pod in pods}

@@ -73,7 +73,7 @@ def test_deploy_umbrella_status_says_that_all_is_ready(target: Target) -> None:
     """Uses the library behind the script, which prints the same."""
     from blinkchamber.cluster.release import Release
 
-    release = Release(cluster.of(target).api.cluster, lambda _: None)
+    release = Release(cluster.as_release(target).api.cluster, lambda _: None)
     assert release.helm_status() == "deployed"
     assert release.unready() == []
     assert [one.name for one in release.workloads() if not one.whole] == []

@@ -43,7 +43,7 @@ def endpoints(kubectl: Kubectl) -> int:
 
 def test_the_documents_upgrade_would_forget_every_other_value(target: Target) -> None:
     """Finding 13, computed by Helm's dry run on the live release."""
-    context = cluster.of(target).api.cluster
+    context = cluster.as_release(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
     helm = Helm(context, NAMESPACE, chart_names.RELEASE)
     own = helm.values().get("images", {})
@@ -65,7 +65,7 @@ def images(manifest: str) -> set[str]:
 @pytest.mark.disturbs
 def test_an_upgrade_keeps_every_other_value_and_a_rollback_takes_it_back(target: Target) -> None:
     """Use the library behind scripts/deploy-umbrella.sh to add an identity node by a value, then roll back."""
-    release = Release(cluster.of(target).api.cluster, lambda _: None)
+    release = Release(cluster.as_release(target).api.cluster, lambda _: None)
     before = release.chosen_values()
     wanted = int(target.settings["zitadel"]["replicaCount"]) + 1
     release.upgrade({"zitadel": {"replicaCount": wanted}})

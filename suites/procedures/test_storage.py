@@ -101,7 +101,7 @@ def mounted(target: Target, kubectl: Kubectl, storage: dict[str, Any]) -> Iterat
     namespace = f"chaosblink-storage-{secrets.token_hex(3)}"
     kubectl("create", "namespace", namespace)
     try:
-        made = Volume(kubectl, namespace, suite_image(read_deployed(cluster.of(target).api)))
+        made = Volume(kubectl, namespace, suite_image(read_deployed(cluster.as_release(target).api)))
         made.claim()
         made.mount()
         yield made

@@ -43,7 +43,7 @@ def log_in(kubectl: Kubectl, target: Target, role: str, where: Where = LIVE) -> 
 
 def of_the_owner(target: Target, name: str) -> str:
     """Return a value that Vault's setup stored where only the platform's owner may read it."""
-    return cluster.of(target).api.secret("blinkchamber", "vault-init")[name].decode().strip()
+    return cluster.as_release(target).api.secret("blinkchamber", "vault-init")[name].decode().strip()
 
 
 def as_holder(kubectl: Kubectl, where: Where, token: str, *command: str) -> str:
@@ -89,7 +89,7 @@ def test_a_snapshot_restores_every_secret_in_a_fresh_vault(
         held = kubectl.inside(LIVE, "base64", SNAPSHOT)
     finally:
         kubectl.inside(LIVE, "rm", "-f", SNAPSHOT)
-    with fresh_vault(cluster.of(target).api, kubectl, target.settings, unseals_itself=True) as where:
+    with fresh_vault(cluster.as_release(target).api, kubectl, target.settings, unseals_itself=True) as where:
         root = initialise(kubectl, where)["root_token"]
         kubectl.inside(where, "sh", "-c", f"head -c {len(held)} | base64 -d >{SNAPSHOT}", stdin=held)
         until(lambda: mode(kubectl, where) == "active", 60, "the fresh Vault leads", every=0.5)
@@ -117,7 +117,7 @@ def test_a_vault_that_does_not_set_itself_up_is_initialised_and_unsealed_by_hand
     target: Target, kubectl: Kubectl
 ) -> None:
     """Run the document's two commands on a Vault without automatic setup and auto-unseal."""
-    with fresh_vault(cluster.of(target).api, kubectl, target.settings, unseals_itself=False) as where:
+    with fresh_vault(cluster.as_release(target).api, kubectl, target.settings, unseals_itself=False) as where:
         answer = initialise(kubectl, where)
         assert (len(answer["unseal_keys_b64"]), answer["unseal_threshold"]) == (5, 3)
         assert status(kubectl, where)["sealed"] is True

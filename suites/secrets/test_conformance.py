@@ -10,7 +10,7 @@ import pytest
 
 from blinkchamber.components.identity import runs_program
 from blinkchamber.conformance import exposure
-from blinkchamber.conformance.exposure import deployed, does_not_apply, each, inside, inspect
+from blinkchamber.conformance.exposure import component_parameters, deployed, does_not_apply, inside, inspect
 from blinkchamber.conformance.fresh_vault import vault_as
 from chaosblink.platforms import Target
 
@@ -34,18 +34,18 @@ def digest(secret: str) -> str:
 
 def test_the_search_itself_finds_every_writing(target: Target) -> None:
     """A broken search would pass all tests below."""
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     assert len(set(secrets.values())) >= 8, sorted(set(secrets.values()))
     for text, name in secrets.items():
         assert name in exposure.named_in(b"HOME=/root\0X=" + text + b"\0", secrets), name
 
 
-@pytest.mark.parametrize("component", each(COMPONENTS))
+@pytest.mark.parametrize("component", component_parameters(COMPONENTS))
 def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> None:
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     found = {}
     for instance in instances:
         for process, content in inspect(target, instance).environments.items():
@@ -77,12 +77,12 @@ def test_no_secret_is_in_the_environment_of_what_a_health_check_starts(
             inside(target, instance, ["sh", "-c", f'PATH="{shims}:$PATH" sh -c "$FILES/health.sh"'])
     content = seen.read_bytes()
     assert b"PATH=" in content, "no program was started, so nothing was checked"
-    assert exposure.named_in(content, exposure.writings(target)) == []
+    assert exposure.named_in(content, exposure.secret_forms(target)) == []
 
 
 @pytest.mark.only_on("local", "every process of the platform is in this machine's process list")
 def test_no_secret_is_in_the_process_list(target: Target) -> None:
-    assert exposure.named_in(exposure.arguments(), exposure.writings(target)) == []
+    assert exposure.named_in(exposure.arguments(), exposure.secret_forms(target)) == []
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
@@ -90,7 +90,7 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     logs = {instance.name: target.log(instance).encode() for instance in instances}
     assert all(logs.values()), "an instance's log is empty, so it was probably not read"
     assert {name: found for name, text in logs.items() if (found := exposure.named_in(text, secrets))} == {}
@@ -128,7 +128,7 @@ def test_every_secret_file_of_an_instance_is_its_own_users_alone(target: Target)
         assert listing.split() == [], instance.name
 
 
-@pytest.mark.parametrize("component", each(NEEDS))
+@pytest.mark.parametrize("component", component_parameters(NEEDS))
 def test_each_server_holds_the_secret_it_needs_and_no_other(target: Target, component: str) -> None:
     """Least privilege among the platform's own servers, checked by the names of their secret files."""
     for instance in deployed(target, component):

@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault, is_hashicorp
-from blinkchamber.conformance.exposure import deployed, does_not_apply, held, inside
+from blinkchamber.conformance.exposure import deployed, does_not_apply, inside, secret_contents
 from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.tls_versions import can_speak, version
 from chaosblink.components import https
@@ -215,7 +215,7 @@ def test_a_wrong_secret_id_is_refused(target: Target) -> None:
 
 def test_the_root_token_is_gone(target: Target) -> None:
     """At its end, the setup revokes the root token and removes it from the stored output of `operator init`."""
-    kept = held(target)
+    kept = secret_contents(target)
     assert "root_token" not in json.loads(kept["init.json"])
     assert "token-header" not in kept
 

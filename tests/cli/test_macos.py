@@ -44,7 +44,7 @@ def test_a_local_run_names_the_container(call):
 
 def test_the_doctor_names_the_system(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    monkeypatch.setattr(doctor, "_said", lambda *_: "it answers")
+    monkeypatch.setattr(doctor, "_output", lambda *_: "it answers")
     missing = doctor.possible(doctor.examine())
     assert (missing[doctor.LOCAL], missing[doctor.KIND]) == (["Linux"], [])
 

@@ -68,7 +68,7 @@ def rules_beside(pair):
 
 def followers_of(pair):
     """Return the other end of the load's connection, which plays a follower."""
-    return {"load": two_servers.network.host(pair.layout)}
+    return {"load": two_servers.network.host_address(pair.layout)}
 
 
 @pytest.mark.usefixtures("load")

@@ -75,9 +75,9 @@ def test_it_is_judged_whatever_settings_the_current_folder_has(verdict: str, cod
 def test_our_tests_of_failovers_do_not_judge_the_servers_of_a_platform_file(monkeypatch: pytest.MonkeyPatch) -> None:
     kept = SimpleNamespace(verdicts=[SimpleNamespace(verdict="pass")])
     session = SimpleNamespace(experiments=["redis-master-kill"], recording=lambda _: kept)
-    assert suites._failovers(session) == [SUITES / "redis/test_failover.py"]
+    assert suites._failover_files(session) == [SUITES / "redis/test_failover.py"]
     monkeypatch.setenv(DESCRIPTION, "servers.json")
-    assert suites._failovers(session) == []
+    assert suites._failover_files(session) == []
 
 
 @pytest.mark.long

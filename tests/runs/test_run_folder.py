@@ -81,7 +81,7 @@ def test_a_full_disk_is_detected_before_anything_starts(tmp_path: Path, monkeypa
 @pytest.mark.parametrize(("deployed", "named"), [((), set()), (("postfix", "volume"), {"Mailu", "Longhorn"})])
 def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[str]) -> None:
     target = fake_target(kind="local", settings={}, instances=lambda name: [name] * (name in deployed))
-    assert set(stand_ins.of(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
+    assert set(stand_ins.in_use(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
 
 
 @pytest.mark.parametrize(

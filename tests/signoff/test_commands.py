@@ -212,7 +212,7 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     edit(old / "figures.json", lambda it: it["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[100] * 99))
     cluster = SimpleNamespace(run=lambda *_: (0, [new]))
     monkeypatch.setattr("blinkchamber.lifecycle.cluster_life.selected_cluster", lambda _: in_cluster and cluster)
-    monkeypatch.setattr("blinkchamber.runs.run.at_hand", lambda *_: nullcontext(SimpleNamespace(kind="local")))
+    monkeypatch.setattr("blinkchamber.runs.run.running_platform", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr(
         "chaosblink.runs.run.opened",
         lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, _usual_rounds=list)),

@@ -38,7 +38,7 @@ class ChartTarget(Target):
         from chaosblink.recording.files import ADDED  # only a run needs it
 
         facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
-        facts["stand_ins"] = stand_ins.of(self) | stand_ins.SCRIPTS
+        facts["stand_ins"] = stand_ins.in_use(self) | stand_ins.SCRIPTS
         if identity.runs_program(self.settings):  # only then is the use of the cache recorded
             facts["records"] = list(ADDED)
         return facts

@@ -26,7 +26,7 @@ def record(state: Path) -> None:
         (state / _FILE).unlink(missing_ok=True)
 
 
-def of(state: Path) -> str:
+def recorded_in(state: Path) -> str:
     """Return the job that has created the platform with this folder; empty if none has."""
     try:
         return (state / _FILE).read_text()

@@ -52,7 +52,7 @@ def backed_up() -> bool:
     """Back up every store now. The backups must contain what was acknowledged before."""
     with failing():
         backups = Backups(open_target())
-        backups.until_there()
+        backups.wait_for_full_backup()
         for store in RESTORED_PORTS:
             mark("backup", {"store": store})
             backups.make(store)

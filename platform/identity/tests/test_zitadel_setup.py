@@ -19,7 +19,7 @@ from standin_servers import Platform
 
 from blinkchamber.chart import secret_files
 from blinkchamber.clients.credentials import PATH
-from blinkchamber.clients.zitadel_setup import Order, Setup, guest_setup, in_days
+from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest, guest_setup, in_days
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
@@ -77,9 +77,9 @@ def test_the_suite_logs_in_with_what_the_set_up_has_stored(issuer: Issuer, vault
     generated = {name: getattr(issuer, name) for name in ("client_id", "api_client_id", "api_secret", "token")}
     zitadel = Administration(generated, passed=("CreateUser", "CreateAdministrator", "AddHumanUser"))
     # The stand-in has 20 users already, so the last one is new and has the set-up's password.
-    order = Order("", "", 22, issuer.token, given["user-password"], given["vault-clients-password"], within_s=10)
+    order = SetupRequest("", "", 22, issuer.token, given["user-password"], given["vault-clients-password"], within_s=10)
     with httpx.Client(base_url=issuer.url, transport=zitadel) as client, vault.client() as secrets:
-        assert Setup(order, client, secrets).run() == Setup(order, client, secrets).run()
+        assert BlinkChamberSetup(order, client, secrets).run() == BlinkChamberSetup(order, client, secrets).run()
     assert zitadel.count("AddPersonalAccessToken") == 1
 
     suite = token_of(vault, given["chaos-role-id"], given["chaos-secret-id"])

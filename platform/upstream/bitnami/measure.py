@@ -18,7 +18,7 @@ from blinkchamber.chart.chart_values import merged
 from blinkchamber.own_chart import cluster, faults
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import installation
-from blinkchamber.own_chart.planning import Plan, Progress, Request, planned
+from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, planned
 from chaosblink.cli.options import clear_errors_of, progress
 from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
@@ -102,7 +102,9 @@ def known_findings(choice: str) -> str:
     return json.dumps(read_yaml(HERE / "known.yaml")[choice], default=str)
 
 
-def run(kind: cluster.Kind, plan: Plan, store: str, experiment: str, known: str, say: Progress) -> list[Path]:
+def run(
+    kind: cluster.KindCluster, plan: InstallPlan, store: str, experiment: str, known: str, say: Progress
+) -> list[Path]:
     """Run one round on a new installation, and return its folder; none if the suite could not start."""
     file = HERE / f"{store}.yaml"
     options = Options((experiment,), rounds=1, slow_machine=True, known=known).settled()
@@ -168,7 +170,7 @@ def main(
         for store, name in CHARTS.items():
             (file := scratch / f"{name}.json").write_text(json.dumps(values[name], default=str))
             chart = Chart(str(with_dependency(source, name, scratch)), (str(file),), release=name, namespace=NAMESPACE)
-            plans[store] = stack.enter_context(planned(Request(chart), {}, lambda _: None))
+            plans[store] = stack.enter_context(planned(InstallRequest(chart), {}, lambda _: None))
         images = Images({"suite": "suite"})
         kind = stack.enter_context(
             cluster.existing(existing, images) if existing else cluster.created(CLUSTER, 1, images, False, say)

@@ -11,7 +11,7 @@ import pytest
 from kubernetes import client
 
 from blinkchamber import helm
-from blinkchamber.chart.helm_syntax import of_set
+from blinkchamber.chart.helm_syntax import parse_set
 from blinkchamber.cluster.release import NAMESPACE, RELEASE
 from blinkchamber.locations import CHART
 from chaosblink.platforms.kubernetes.api import Api
@@ -43,7 +43,7 @@ def render(has_helm: None) -> Callable[[str], Objects]:  # noqa: ARG001
 
     @cache
     def rendered(sets: str) -> Objects:
-        values = of_set(sets)
+        values = parse_set(sets)
         values.setdefault("tls", {})["caBundle"] = CA
         texts = helm.render(CHART, values, RELEASE, NAMESPACE, check_schema=True)
         documents = [d for name, text in texts.items() if not name.endswith(".txt") for d in yaml_files.load_all(text)]

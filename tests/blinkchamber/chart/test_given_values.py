@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.chart_values import complete, defaults, means_itself, of_options, webhook_host
+from blinkchamber.chart.chart_values import complete, defaults, from_options, is_own_host, webhook_host
 from blinkchamber.cluster.release import values as for_cluster
 from blinkchamber.lifecycle.platform_life import unreachable_webhook
 from blinkchamber.local.environment import environment
@@ -17,7 +17,7 @@ from chaosblink.platforms import PlatformError
 
 def refused(*sets):
     with pytest.raises(PlatformError) as caught:
-        complete(of_options((), sets, ()))
+        complete(from_options((), sets, ()))
     assert "\n" not in str(caught.value)
     return str(caught.value)
 
@@ -34,7 +34,7 @@ def refused(*sets):
     ],
 )
 def test_set_is_read_as_helm_reads_it(expression, meant):
-    assert of_options((), (expression,), ()) == meant
+    assert from_options((), (expression,), ()) == meant
 
 
 @pytest.mark.parametrize("url", ["localhost:8000", "http://[::1/", "http:///x", "ftp://a.test/"])
@@ -47,10 +47,10 @@ def test_an_invalid_alert_address_is_refused_without_showing_its_secrets(url):
 @pytest.mark.parametrize("host", ["localhost", "x.localhost", "127.0.0.1", "[::1]", "0.0.0.0", socket.gethostname()])
 def test_local_alert_addresses_are_distinguished_from_remote_ones(host):
     values = load_values((f"servers.alertmanager.env.ALERT_WEBHOOK=http://me:secret@{host}:8000/x",))
-    assert means_itself(webhook_host(values))
-    assert not means_itself("198.18.0.254")
-    assert not means_itself("alerts.test")
-    assert not means_itself(webhook_host(load_values()))
+    assert is_own_host(webhook_host(values))
+    assert not is_own_host("198.18.0.254")
+    assert not is_own_host("alerts.test")
+    assert not is_own_host(webhook_host(load_values()))
 
 
 @pytest.mark.parametrize(("host", "reached"), [("198.18.1.254", True), ("198.18.0.254", False), ("alerts.test", False)])
@@ -64,8 +64,8 @@ def test_later_files_win_over_earlier_ones_and_set_over_all(tmp_path):
     (tmp_path / "a.yaml").write_text("edge: {replicaCount: 3, serviceType: NodePort}\nimagePullSecrets: [a, b]\n")
     (tmp_path / "b.yaml").write_bytes("edge: {replicaCount: 4}\r\n".encode("utf-16"))
     files = (tmp_path / "a.yaml", tmp_path / "b.yaml")
-    assert of_options(files, (), ())["edge"] == {"replicaCount": 4, "serviceType": "NodePort"}
-    chosen = of_options(files, ("edge.replicaCount=5", "imagePullSecrets[1]=c"), ("redis.env.REDIS_MAXMEMORY=1",))
+    assert from_options(files, (), ())["edge"] == {"replicaCount": 4, "serviceType": "NodePort"}
+    chosen = from_options(files, ("edge.replicaCount=5", "imagePullSecrets[1]=c"), ("redis.env.REDIS_MAXMEMORY=1",))
     assert chosen["edge"]["replicaCount"] == 5
     assert chosen["imagePullSecrets"] == ["a", "c"]
     assert chosen["redis"]["env"] == {"REDIS_MAXMEMORY": "1"}
@@ -95,12 +95,12 @@ def test_an_invalid_value_is_refused_in_one_line(expression, said):
 def test_an_unknown_key_is_refused_and_its_file_named(tmp_path):
     (tmp_path / "mine.yaml").write_text("edge: {replicas: 3}\n")
     with pytest.raises(PlatformError, match=r"mine\.yaml: there is no edge\.replicas, did you mean edge\.replicaCount"):
-        of_options((tmp_path / "mine.yaml",), (), ())
+        from_options((tmp_path / "mine.yaml",), (), ())
 
 
 def test_one_postgresql_server_may_acknowledge_alone():
     complete(
-        of_options(
+        from_options(
             (),
             ("postgresql-ha.postgresql.replicaCount=1,postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local",),
             (),
@@ -160,7 +160,7 @@ def test_the_schema_names_the_variables_that_the_start_scripts_read(place):
 
 def from_file(folder, text):
     (folder / "mine.yaml").write_text(text)
-    return complete(of_options((folder / "mine.yaml",), (), ()))
+    return complete(from_options((folder / "mine.yaml",), (), ()))
 
 
 @pytest.mark.parametrize("text", ["no", "off", "Yes", "y", "1.10", "010", "1e3", "12:30", "0x1F", "2024-01-02", "true"])
@@ -181,7 +181,7 @@ zitadel: {replicaCount: 010, env: {SEED_USERS: 050}}
     assert values["vault"]["env"]["VAULT_AUTO_UNSEAL"] == "true"
     assert values["servers"]["backup"]["env"].items() >= {"VAULT_AUTO_UNSEAL": "true", "SIZE": "1000000"}.items()
     assert (values["zitadel"]["replicaCount"], values["zitadel"]["env"]["SEED_USERS"]) == (10, "50")
-    assert complete(of_options((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
+    assert complete(from_options((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.helm_syntax import of_file, of_set
+from blinkchamber.chart.helm_syntax import parse_file, parse_set
 from chaosblink.conformance.charts.reading import read_chart
 from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.instances import PlatformError
@@ -27,15 +27,15 @@ def test_values_are_read_as_helm_itself_reads_them(tmp_path):
     def by_helm(*options):
         return json.loads(helm.run("template", tmp_path, *options).split("\n", 2)[2])["values"]
 
-    assert of_set(SETS) == by_helm("--set", SETS)
-    assert of_set(SETS, as_text=True) == by_helm("--set-string", SETS)
-    assert of_file(FILE) == by_helm("--values", tmp_path / "mine.yaml")
+    assert parse_set(SETS) == by_helm("--set", SETS)
+    assert parse_set(SETS, as_text=True) == by_helm("--set-string", SETS)
+    assert parse_file(FILE) == by_helm("--values", tmp_path / "mine.yaml")
 
 
 @pytest.mark.parametrize("expression", ["a", "a=1,b", "=1", "a={b", "a[x]=1", "a[99999999]=1", "a=1,a.b=2", "a..b=1"])
 def test_a_malformed_expression_is_refused(expression):
     with pytest.raises(ValueError, match=r"key|list|index"):
-        of_set(expression)
+        parse_set(expression)
 
 
 @pytest.fixture

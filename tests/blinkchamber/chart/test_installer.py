@@ -26,7 +26,7 @@ from tests.support.chart.kept import Kept
 
 def test_each_namespace_gets_its_secrets_and_no_others(api: Api, kept: Kept) -> None:
     generated.ensure_secrets(api)
-    for namespace, names in generated.HOLDERS.items():
+    for namespace, names in generated.SECRETS_BY_NAMESPACE.items():
         assert set(kept.secrets.get((namespace, generated.SECRET), {})) == set(names)
     assert len(base64.b64decode(kept.secrets["blinkchamber", generated.SECRET]["seal-key"])) == 32
 
@@ -61,7 +61,7 @@ def test_certificates_are_of_one_authority_and_name_their_services(api: Api, kep
     assert made
     ca = x509.load_pem_x509_certificate(authority.encode())
     assert {data["ca.crt"] for data in kept.maps.values()} == {authority}
-    assert {namespace for namespace, _ in kept.maps} == set(generated.HOLDERS)
+    assert {namespace for namespace, _ in kept.maps} == set(generated.SECRETS_BY_NAMESPACE)
     for namespace, name, names in generated.CERTIFICATES:
         issued = x509.load_pem_x509_certificate(base64.b64decode(kept.secrets[namespace, name]["tls.crt"]))
         issued.verify_directly_issued_by(ca)
@@ -136,7 +136,7 @@ def volumes(api: Api, monkeypatch: pytest.MonkeyPatch) -> list[dict]:
 
 def product(api: Api, **chosen: dict) -> str:
     built = {"images": {"vault": {"repository": "vault", "tag": "a"}}}
-    return vault_product.settle(api, built | chosen)["vault"]["product"]
+    return vault_product.with_product(api, built | chosen)["vault"]["product"]
 
 
 @pytest.mark.usefixtures("volumes")
@@ -239,7 +239,7 @@ def test_an_uninstallation_does_not_wait_for_the_pod_of_helms_test(api: Api, mon
 
 
 def replace_ca(api: Api) -> None:
-    for namespace in generated.HOLDERS:
+    for namespace in generated.SECRETS_BY_NAMESPACE:
         generated.put_ca(api, namespace, NEXT_CA)
 
 
@@ -305,7 +305,7 @@ def test_a_purge_spares_the_namespaces_that_were_there_before() -> None:
     cluster = Namespaces(database={}, identity=dict(owners), videos=dict(owners))
     release = release_on(cluster)
     release._create_namespaces(allow_chaos=False)
-    assert cluster.labels.keys() == {*generated.HOLDERS, "videos"}
+    assert cluster.labels.keys() == {*generated.SECRETS_BY_NAMESPACE, "videos"}
     release._create_namespaces(allow_chaos=False)
     release._purge(within=1)
     assert cluster.labels == {"database": {}, "identity": owners, "videos": owners}

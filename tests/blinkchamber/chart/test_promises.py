@@ -24,7 +24,7 @@ SERVED = {
 }
 """Versions of the API that are stable and not deprecated."""
 
-SECRET_NAMES = {name for names in generated.HOLDERS.values() for name in names}
+SECRET_NAMES = {name for names in generated.SECRETS_BY_NAMESPACE.values() for name in names}
 TO_START_OTHERS = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID"]
 NAMESPACES = {"blinkchamber", "database", "identity", "ingress", "mail"}
 
@@ -151,7 +151,9 @@ def test_every_pod_mounts_only_the_secrets_its_namespace_is_given(objects: Objec
                 name = secret.get("secretName", secret.get("name"))
                 if name == generated.SECRET:
                     names = {entry["key"] for entry in secret["items"]}
-                    assert names <= set(generated.HOLDERS[item["metadata"]["namespace"]]), item["metadata"]["name"]
+                    assert names <= set(generated.SECRETS_BY_NAMESPACE[item["metadata"]["namespace"]]), item[
+                        "metadata"
+                    ]["name"]
                     mounted |= names
                 elif secret:
                     made = {(namespace, name) for namespace, name, _ in generated.CERTIFICATES}

@@ -50,7 +50,7 @@ def upgrade(monkeypatch: pytest.MonkeyPatch) -> Upgrade:
     """Return a function that upgrades a release that has only its chart's defaults, and returns its new values."""
     monkeypatch.setattr(release, "of_context", lambda context: SimpleNamespace(cluster=context))
     monkeypatch.setattr(release, "Applier", lambda _: None)
-    monkeypatch.setattr(release, "settle", lambda *_: None)
+    monkeypatch.setattr(release, "take_over_fields", lambda *_: None)
     monkeypatch.setattr(release, "rendered", lambda _: [])
     monkeypatch.setattr(release.Release, "_ensure_generated", lambda *_: {})
 

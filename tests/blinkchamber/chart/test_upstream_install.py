@@ -13,7 +13,7 @@ from click.testing import CliRunner
 
 from blinkchamber.chart.chart_values import cheap, complete, laid_over
 from blinkchamber.cli import deploy
-from blinkchamber.clients.zitadel_setup import Order
+from blinkchamber.clients.zitadel_setup import SetupRequest
 from blinkchamber.cluster import generated, release, upstream, zitadel
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing
@@ -61,7 +61,7 @@ class Cluster(Kept):
         self.values: dict[str, Json] = {}
         self.servers = {"canary", "videoapp"}
         self.pod: Json = {}
-        self.order: Order | None = None
+        self.order: SetupRequest | None = None
 
     def ask(self, what: str, path: str, method: str = "GET", body: Any = None, *_: object, **query: str) -> Any:
         if path in KINDS:
@@ -101,7 +101,7 @@ class Cluster(Kept):
 
     def execute(self, _api: Api, _place: object, _command: object, given: bytes, _within: float) -> str:
         """ZITADEL's set-up in its pod."""
-        self.order = Order(**json.loads(given))
+        self.order = SetupRequest(**json.loads(given))
         self.done.append("set-up")
         return json.dumps(GENERATED)
 
@@ -135,7 +135,7 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
         return httpx.Response(200, text=manifest, request=httpx.Request("GET", address))
 
     monkeypatch.setattr(upstream.httpx, "get", download)
-    monkeypatch.setattr(upstream, "of_release", lambda _: complete(cluster.values["blinkchamber"]))
+    monkeypatch.setattr(upstream, "read_deployed", lambda _: complete(cluster.values["blinkchamber"]))
     monkeypatch.setattr(zitadel, "output_of", cluster.execute)
     monkeypatch.setattr(upstream.helm, "Helm", cluster.helm)
     return cluster

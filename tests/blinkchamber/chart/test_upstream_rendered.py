@@ -66,14 +66,14 @@ def test_every_namespace_admits_its_pods(deployed: Objects) -> None:
     for item in deployed:
         if item["kind"] in ("Deployment", "StatefulSet", "Job", "CronJob", "DaemonSet"):
             for name, pod in pod_templates([item]).items():
-                level = "restricted" if place(item) in generated.HOLDERS else "privileged"
+                level = "restricted" if place(item) in generated.SECRETS_BY_NAMESPACE else "privileged"
                 level = "baseline" if place(item) in chart_names.STARTS_AS_ROOT.values() else level
                 assert level == "privileged" or refused(level, pod["spec"]) == [], f"{place(item)}/{name}"
 
 
 def test_every_secret_and_configuration_exists(deployed: Objects) -> None:
     there = {(item["kind"], place(item), item["metadata"]["name"]) for item in deployed}
-    there |= {("Secret", namespace, chart_names.SECRETS) for namespace in generated.HOLDERS}
+    there |= {("Secret", namespace, chart_names.SECRETS) for namespace in generated.SECRETS_BY_NAMESPACE}
     there |= {("Secret", namespace, name) for namespace, name, _ in generated.CERTIFICATES}
     for item in deployed:
         for kind, name in referred(item):
@@ -114,7 +114,7 @@ def test_the_suite_finds_every_server_that_replaces_a_stand_in(deployed: Objects
     for item in deployed:
         if item["kind"] in ("Deployment", "StatefulSet"):
             template = item["spec"]["template"]
-            layout = layouts.of(template["metadata"]["labels"])
+            layout = layouts.layout_for(template["metadata"]["labels"])
             if layout.container in {box["name"] for box in template["spec"]["containers"]}:
                 found.add((layout.component, item["metadata"]["name"]))
     assert {("vault", "vault"), ("identity", "zitadel"), ("postgresql", "postgresql-ha-postgresql")} <= found

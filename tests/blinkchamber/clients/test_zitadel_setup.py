@@ -14,7 +14,7 @@ import pytest
 
 from blinkchamber.clients import zitadel_setup
 from blinkchamber.clients.credentials import IDS, PATH, SECRETS
-from blinkchamber.clients.zitadel_setup import Order, Setup
+from blinkchamber.clients.zitadel_setup import BlinkChamberSetup, SetupRequest
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
@@ -23,7 +23,7 @@ from tests.support.servers.fake_identity import CLIENT, Fake, serving
 from tests.support.servers.fake_zitadel import Administration
 from tests.support.servers.loopback import HERE
 
-ORDER = Order(HERE, "", 3, "secret-of-admin", "secret-of-users", "secret-of-vault", within_s=10)
+ORDER = SetupRequest(HERE, "", 3, "secret-of-admin", "secret-of-users", "secret-of-vault", within_s=10)
 GENERATED = {"client_id": CLIENT, "api_client_id": "2", "api_secret": "secret-of-api", "token": "secret-of-login"}
 WANTED = GENERATED | {"login_client_id": "chaosblink", "token_expires": ANY}
 Run = Callable[..., dict[str, str]]
@@ -65,7 +65,7 @@ def run(vault: ScratchVault, fake: Fake, zitadel: Administration, monkeypatch: p
     vault.ask("POST", PATH, {"data": {"token": "of the stand-in", "client_id": "1"}}).raise_for_status()
     place: dict[str, Any] = {"base_url": f"https://{HERE}:{fake.port}", "headers": {"host": "platform.test"}}
     with httpx.Client(transport=zitadel, trust_env=False, **place) as client, vault.client("") as secrets:
-        yield lambda **changed: Setup(replace(ORDER, **changed), client, secrets).run()
+        yield lambda **changed: BlinkChamberSetup(replace(ORDER, **changed), client, secrets).run()
 
 
 def held(vault: ScratchVault) -> dict[str, Any]:

@@ -58,7 +58,7 @@ def test_another_platform_is_in_no_cluster() -> None:
 
     other: Any = Elsewhere()
     with pytest.raises(PlatformError, match="not in a cluster"):
-        cluster.of(other)
+        cluster.as_release(other)
 
 
 def test_secrets_of_every_namespace_are_searched_for(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
@@ -68,7 +68,7 @@ def test_secrets_of_every_namespace_are_searched_for(api: fake_api.FakeApi, targ
             "data": {f"secret-{number}": text}
         }
     api.objects["/api/v1/namespaces/blinkchamber/secrets/vault-init"] = {"data": {}}
-    secrets = exposure.writings(target)
+    secrets = exposure.secret_forms(target)
     assert len(set(secrets.values())) == 6
     assert exposure.named_in(b"it is a-secret-of-identity", secrets) == ["secret-2"]
 
@@ -76,4 +76,4 @@ def test_secrets_of_every_namespace_are_searched_for(api: fake_api.FakeApi, targ
 def test_a_namespace_whose_secrets_cannot_be_read_does_not_pass(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     assert api.objects
     with pytest.raises(PlatformError):
-        exposure.writings(target)
+        exposure.secret_forms(target)

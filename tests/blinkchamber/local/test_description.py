@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from blinkchamber.chart.as_platform_file import printed
+from blinkchamber.chart.as_platform_file import platform_file_of
 from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
@@ -26,7 +26,7 @@ def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: p
         return tmp_path / name
 
     monkeypatch.setattr(LocalTarget, "secret_file", secret_file)
-    text = printed(LocalTarget("own"))
+    text = platform_file_of(LocalTarget("own"))
     (tmp_path / "own.yaml").write_text(text)
     parts = platform_file.read(tmp_path / "own.yaml")
     assert set(parts) >= {"postgresql", "redis", "sentinel", "vault", "identity"}

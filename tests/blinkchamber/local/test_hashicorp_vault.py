@@ -27,10 +27,10 @@ def program(folder: Path, version: str) -> Path:
 
 def test_the_program_is_found_by_its_path_or_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made = program(tmp_path, "Vault v2.0.1, built today")
-    assert vault_program.chosen(load_values((f"vault.product=vault,vault.program={made}",))) == made
+    assert vault_program.choose(load_values((f"vault.product=vault,vault.program={made}",))) == made
     monkeypatch.setenv("PATH", str(tmp_path))
     assert vault_program.find() == (made, "2.0.1")
-    assert vault_program.chosen(load_values(("vault.product=vault",))) == made
+    assert vault_program.choose(load_values(("vault.product=vault",))) == made
 
 
 def test_a_missing_program_is_one_line_that_says_how_to_get_it(tmp_path: Path) -> None:

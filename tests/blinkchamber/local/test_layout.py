@@ -66,7 +66,7 @@ def test_a_part_is_left_out_where_the_packages_of_one_of_its_servers_cannot_be_s
         return mail & {each.component for each in Layout("x", load_values(), "198.18.0", namespaces).instances()}
 
     assert run(namespaces=False) == set()
-    monkeypatch.setattr(unpacked, "fit", lambda name: name != "dovecot")
+    monkeypatch.setattr(unpacked, "supports_this_debian", lambda name: name != "dovecot")
     assert run(namespaces=True) == set()
-    monkeypatch.setattr(unpacked, "fit", lambda _name: True)
+    monkeypatch.setattr(unpacked, "supports_this_debian", lambda _name: True)
     assert run(namespaces=True) == mail

@@ -49,7 +49,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 def chosen(*sets: str) -> tuple[Path | None, str]:
     lines: list[str] = []
-    return vault_program.chosen(complete(overridden({}, sets)), lines.append), "\n".join(lines)
+    return vault_program.choose(complete(overridden({}, sets)), lines.append), "\n".join(lines)
 
 
 def test_vault_is_downloaded_once_and_its_licence_is_named(package: Path) -> None:
@@ -81,7 +81,7 @@ def test_a_failed_download_stops_the_run_and_names_the_choice(
     with pytest.raises(PlatformError, match=rf"^.*{problem}.*vault\.program=PATH.*vault\.product=openbao$") as raised:
         chosen(*values)
     assert "hush" not in str(raised.value)
-    assert [file for file in download.place().parent.glob("*") if file.stat().st_size] == []
+    assert [file for file in download.cached_program().parent.glob("*") if file.stat().st_size] == []
 
 
 @pytest.mark.usefixtures("package")

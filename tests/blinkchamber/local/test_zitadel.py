@@ -51,9 +51,9 @@ def zitadels_variables(folder: Path, *overrides: str) -> dict[str, str]:
 
 def test_the_stand_in_runs_unless_a_program_is_named(tmp_path: Path) -> None:
     made = program(tmp_path)
-    assert zitadel_program.chosen(load_values()) is None
+    assert zitadel_program.choose(load_values()) is None
     assert "IDENTITY_PRODUCT" not in given(tmp_path)
-    assert zitadel_program.chosen(load_values((f"zitadel.program={made}",))) == made
+    assert zitadel_program.choose(load_values((f"zitadel.program={made}",))) == made
     assert given(tmp_path, f"zitadel.program={made}")["IDENTITY_PRODUCT"] == "zitadel"
 
 
@@ -74,7 +74,7 @@ def test_a_missing_or_other_program_is_refused(tmp_path: Path) -> None:
 
 def test_fixed_client_ids_are_refused(tmp_path: Path) -> None:
     with pytest.raises(PlatformError, match=r"needs zitadel\.generatedIds=true"):
-        zitadel_program.chosen(load_values((f"zitadel.program={program(tmp_path)}", "zitadel.generatedIds=false")))
+        zitadel_program.choose(load_values((f"zitadel.program={program(tmp_path)}", "zitadel.generatedIds=false")))
 
 
 def test_zitadel_is_refused_without_network_namespaces(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from chaosblink.conformance.charts.objects import Object
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
 
-LAPTOP, ZONE = nodes.Size(4, 16), "topology.kubernetes.io/zone"
+LAPTOP, ZONE = nodes.Resources(4, 16), "topology.kubernetes.io/zone"
 OWN = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": "kubernetes.io/hostname"}
 
 

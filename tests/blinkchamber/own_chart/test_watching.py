@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from blinkchamber.own_chart.obstacles import Snapshot
-from blinkchamber.own_chart.watching import STUCK_AFTER_S, Watch
+from blinkchamber.own_chart.watching import STUCK_AFTER_S, InstallationWatch
 from chaosblink.instances import PlatformError
 from tests.support.kubernetes.starting_pods import crashing, job, pod, running, waiting
 
@@ -27,7 +27,7 @@ class Watched:
     def __init__(self):
         self.now, self.lines = 0, []
         api = SimpleNamespace(ask=lambda *_, **__: {"items": []}, lines=lambda *_, **__: ["FATAL: password=hunter22"])
-        self._watch = Watch(api, ["shop"], self.lines.append, lambda: self.now)
+        self._watch = InstallationWatch(api, ["shop"], self.lines.append, lambda: self.now)
 
     def at(self, seconds, snapshot):
         self.now = seconds

@@ -115,7 +115,7 @@ def serve():
     else:
         signal.raise_signal(signal.SIGUSR1)
 
-certificates.place_of = lambda _: types.SimpleNamespace(look_s=600, certificates=dict)
+certificates.store_for = lambda _: types.SimpleNamespace(look_s=600, certificates=dict)
 certificates.exporter = lambda _: types.SimpleNamespace(serve_forever=lambda: threading.Timer(0.3, serve).start())
 certificates.Renewal.next_authority = lambda _: sys.exit(7)
 certificates.main()

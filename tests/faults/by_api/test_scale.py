@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
-from blinkchamber.cluster.values import settled
+from blinkchamber.cluster.values import with_one_manager
 from blinkchamber.faults.scale import Scale
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
@@ -52,7 +52,7 @@ def test_an_upgrade_resets_a_scaled_number(identity: FakeDeployment, target: Rel
     inject(target, "scale", "identity/*")
     record = identity.item["metadata"]["managedFields"]
     assert [one["manager"] for one in record] == ["helm", "chaosblink-run"]
-    assert settled(record, "helm") == record[:1]
+    assert with_one_manager(record, "helm") == record[:1]
 
 
 @pytest.mark.parametrize("broken", [{"obeys": False}, {"controls": False}, {"starts_after": 10**6}])

@@ -143,7 +143,7 @@ def test_a_rollback_restores_nodes_first_and_has_the_driver_beside_it(
     monkeypatch.setattr(cluster_life, "node_driver", driver)
     monkeypatch.setattr(Applied, "apply", lambda _, objects: made.extend(objects))
     monkeypatch.setattr(Applied, "remove", lambda *_: None)
-    assert cluster_life.Cluster("x", "kubernetes").carry_out(["rollback"]) == 0
+    assert cluster_life.Cluster("x", "kubernetes").run_command(["rollback"]) == 0
     assert asked == ["undo somewhere", "begin somewhere", "end"]
     environment = made[-1]["spec"]["template"]["spec"]["containers"][0]["env"]
     assert {"name": "CHAOSBLINK_NODE_DRIVER", "value": "198.19.0.1"} in environment
@@ -244,7 +244,7 @@ def _named(made: Any) -> Any:
 def test_nothing_of_a_kind_cluster_stays_on_this_machine(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
     monkeypatch.setenv("CHAOSBLINK_TARGET", "kind")
-    monkeypatch.setattr(cluster_life, "_script", lambda *_words: None)
+    monkeypatch.setattr(cluster_life, "run_script", lambda *_words: None)
     monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     for kept in ("cluster-kind-x/secrets", "nodes-x/faults", "cluster-kind-other", "x"):
         (tmp_path / kept).mkdir(parents=True)
@@ -258,7 +258,7 @@ def scripts(cluster: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> li
     ran: list[str] = []
     cluster.objects[SYSTEM] = {"metadata": {"uid": "1"}}
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
-    monkeypatch.setattr(cluster_life, "_script", lambda path, *_words: ran.append(path))
+    monkeypatch.setattr(cluster_life, "run_script", lambda path, *_words: ran.append(path))
     monkeypatch.setattr(cluster_life.Cluster, "_refuse_foreign", lambda *_: None)
     return ran
 

@@ -51,4 +51,4 @@ def test_mailu_is_not_mistaken_for_its_stand_in(api: Any, target: ReleaseTarget)
 
 
 def test_a_pod_without_labels_runs_no_server() -> None:
-    assert layouts.of({}).component == ""
+    assert layouts.layout_for({}).component == ""

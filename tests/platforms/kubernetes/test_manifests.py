@@ -9,7 +9,7 @@ import yaml
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release_suite import config_map, render
-from blinkchamber.cluster.values import settle
+from blinkchamber.cluster.values import take_over_fields
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
@@ -129,5 +129,5 @@ def test_an_object_that_is_not_applied_is_one_line(api: Any, applier: Applier, a
 def test_a_field_set_by_hand_is_taken_over_and_a_missing_object_skipped(api: Any, applier: Applier) -> None:
     by_hand = {"manager": "kubectl", "operation": "Update", "subresource": "scale"}
     api.objects[VALUES] = {"metadata": {"managedFields": [by_hand], "resourceVersion": "7"}}
-    settle(applier, [config_map("chaosblink-values", {}), config_map("another", {})])
+    take_over_fields(applier, [config_map("chaosblink-values", {}), config_map("another", {})])
     assert api.objects[VALUES]["metadata"] == {"managedFields": [], "resourceVersion": "7"}

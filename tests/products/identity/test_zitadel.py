@@ -69,12 +69,12 @@ def target(fake: Fake, certificate: Path, tmp_path: Path, monkeypatch: pytest.Mo
 
 
 def test_ids_and_secrets_are_read_from_vault_once(fake: Fake, target: SimpleNamespace) -> None:
-    route = credentials.login_route(target)
+    route = credentials.route_with_client_ids(target)
     assert (route.client_id, route.api_client_id, route.login_client_id) == ("1", "2", "3")
     assert (secret(route.login_client_token_file), secret(route.api_secret_file)) == ("t", "s")
     assert Path(route.api_secret_file).stat().st_mode & 0o777 == 0o600
     fake.status_of["approle"] = 503
-    assert credentials.login_route(target) == route
+    assert credentials.route_with_client_ids(target) == route
 
 
 def test_the_clients_get_the_seeded_users_and_their_mail_from_the_services(target: Any) -> None:
@@ -87,12 +87,12 @@ def test_the_clients_get_the_seeded_users_and_their_mail_from_the_services(targe
 
 def test_zitadel_itself_never_has_the_fixed_ids(target: SimpleNamespace) -> None:
     target.settings["zitadel"] = {"enabled": False, "generatedIds": False}
-    assert credentials.login_route(target).client_id == "1"
+    assert credentials.route_with_client_ids(target).client_id == "1"
 
 
 def test_a_vault_from_an_earlier_release_leaves_the_fixed_ids(fake: Fake, target: SimpleNamespace) -> None:
     fake.status_of["read"] = 403
-    route = credentials.login_route(target)
+    route = credentials.route_with_client_ids(target)
     assert (route.client_id, route.login_client_token_file) == ("blinkchamber-login", "login-client-token")
 
 
@@ -100,10 +100,10 @@ def test_a_vault_that_is_down_is_reported_and_asked_again(
     fake: Fake, target: SimpleNamespace, caplog: pytest.LogCaptureFixture
 ) -> None:
     fake.status_of["approle"] = 503
-    assert credentials.login_route(target).client_id == "blinkchamber-login"
+    assert credentials.route_with_client_ids(target).client_id == "blinkchamber-login"
     assert "cannot be read from Vault" in caplog.text
     del fake.status_of["approle"]
-    assert credentials.login_route(target).client_id == "1"
+    assert credentials.route_with_client_ids(target).client_id == "1"
 
 
 def test_the_prober_takes_the_session_api_while_the_forms_are_recorded_apart(

@@ -101,7 +101,7 @@ def vault(command: str, stdin: str = "") -> str:
 
 
 def install_vault(folder: Path) -> None:
-    program = str(vault_program.chosen({"vault": {"product": "vault"}}))
+    program = str(vault_program.choose({"vault": {"product": "vault"}}))
     assert (CHARTS / "vault").is_dir(), "CHAOSBLINK_CHARTS must name a folder with the chart `vault`"
     build("vault", HASHICORP_VAULT=program)
     kubectl(VAULT, "create", "namespace", VAULT)

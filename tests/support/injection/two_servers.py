@@ -54,7 +54,7 @@ def pair(tmp_path, monkeypatch) -> Iterator[TwoServers]:
         pytest.skip(why)
     monkeypatch.setenv(TRUSTED_CA, "")
     monkeypatch.setattr("chaosblink.products.redis.server.PATIENCE_S", 30.0)
-    prefix = next(each for each in [*network.prefixes()][::-1] if not network.busy(each) and network.claim(each))
+    prefix = next(each for each in [*network.prefixes()][::-1] if not network.is_in_use(each) and network.claim(each))
     name, made = f"faults-{os.getpid()}", TwoServers(tmp_path)
     both = [Instance(f"redis-{n}", "redis", n, f"{prefix}.{n + 1}", 6379, f"{name}-{n}") for n in range(2)]
     made.layout = SimpleNamespace(name=name, prefix=prefix, namespaces=True, instances=lambda: both)

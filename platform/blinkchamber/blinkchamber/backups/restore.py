@@ -52,7 +52,7 @@ class Backups:
         self.place = target.instances(Backup.name)[0]
 
     def make(self, store: str) -> None:
-        """Back up a store's current contents; PlatformError when that fails. Call `until_there` first."""
+        """Back up a store's current contents; PlatformError when that fails. Call `wait_for_full_backup` first."""
         if store == "postgresql":
             self._archive()
             return
@@ -91,7 +91,7 @@ class Backups:
         name, _, number = store.partition("-")
         return replace(self.place, component=name, port=PORTS[name] + int(number or 1) - 1)
 
-    def until_there(self) -> None:
+    def wait_for_full_backup(self) -> None:
         """Wait until a full backup has been finished for two seconds, because restore times are whole seconds."""
         query = "SELECT count(*) FROM backups WHERE kind = 'full' AND finished < now() - interval '2 s'"
 

@@ -40,7 +40,7 @@ class Drill:
         return self.back > 0 and not self.missing and not self.later
 
 
-class Marked:
+class MarkedStore:
     """A store in which a drill leaves marks."""
 
     def write(self, marks: set[str]) -> None:
@@ -59,8 +59,12 @@ class Marked:
 def restore_drill(target: Target) -> Iterator[Drill]:
     """Restore every store from its backup alone, one after the other; PlatformError when one cannot be restored."""
     backups = Backups(target)
-    backups.until_there()
-    marks: dict[str, Marked] = {"postgresql": Rows(target), "vault": Secrets(target), "redis": Sets(target)}
+    backups.wait_for_full_backup()
+    marks: dict[str, MarkedStore] = {
+        "postgresql": PostgresqlMarks(target),
+        "vault": VaultMarks(target),
+        "redis": RedisMarks(target),
+    }
     for store, marked in marks.items():
         before, later = ({secrets.token_hex(8) for _ in range(MARKS)} for _ in range(2))
         marked.write(before)
@@ -76,7 +80,7 @@ def restore_drill(target: Target) -> Iterator[Drill]:
         yield Drill(store, seconds, len(before & restored), len(before - restored), len(later & restored))
 
 
-class Rows(Marked):
+class PostgresqlMarks(MarkedStore):
     """PostgreSQL, which is restored to a point in time."""
 
     def __init__(self, target: Target) -> None:
@@ -100,7 +104,7 @@ class Rows(Marked):
             return {row[0] for row in client.execute("SELECT id FROM restore_drill").fetchall()}
 
 
-class Secrets(Marked):
+class VaultMarks(MarkedStore):
     """Vault: one secret, in which each version contains all marks so far."""
 
     def __init__(self, target: Target) -> None:
@@ -121,7 +125,7 @@ class Secrets(Marked):
         return client
 
 
-class Sets(Marked):
+class RedisMarks(MarkedStore):
     """Redis: each of its sets has a share of the marks."""
 
     def __init__(self, target: Target) -> None:

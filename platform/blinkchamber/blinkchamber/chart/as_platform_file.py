@@ -22,7 +22,7 @@ from chaosblink.platforms.kubernetes.names import COMPONENT
 Entry = dict[str, Any]
 
 
-def printed(target: Target) -> str:
+def platform_file_of(target: Target) -> str:
     """Return a platform file, with comments for what the format cannot say. It holds no secret's value."""
     head = f"# The platform {target.name}. A run without --platform reads this from the platform itself."
     described = [name for name in target.components() if name in components.describable()]

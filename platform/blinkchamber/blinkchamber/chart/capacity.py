@@ -69,7 +69,7 @@ def _needed(target: str, zitadel: bool, parts: Iterable[str] = ()) -> Size:
     return Size(*(round(sum(amounts), 2) for amounts in zip(*sizes, strict=True)))
 
 
-def whole(target: str, zitadel: bool = False) -> Size:
+def size_with_all_parts(target: str, zitadel: bool = False) -> Size:
     """Return what a platform with all its parts needs."""
     return _needed(target, zitadel, PARTS)
 
@@ -121,7 +121,7 @@ def too_small(machine: Machine, values: dict[str, Any]) -> str:
     )
 
 
-def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
+def summary(target: str, machine: Machine, values: dict[str, Any]) -> str:
     """Return one line for the user: the size of the machine, and which parts are left out because they do not fit."""
     fitting_parts = fitting(target, machine, runs_program(values))
     missing = [part for part in PARTS if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
@@ -137,7 +137,7 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
     return f"{resources}: without {', '.join(missing)}; --set {settings} adds them"
 
 
-def here(root: Path = Path("/")) -> Machine:
+def this_machine(root: Path = Path("/")) -> Machine:
     """Return what this process may use now; `root` is where /proc and /sys lie."""
     if platform.system() != "Linux":
         return _engines_machine()
@@ -159,7 +159,7 @@ def here(root: Path = Path("/")) -> Machine:
     return Machine(min(allowed_cores(root), real_cores(root)), total / GIB, max(free, 0) / GIB, processes)
 
 
-def at_its_speed(machine: Machine) -> Machine:
+def scaled_to_speed(machine: Machine) -> Machine:
     """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
     from chaosblink.judgement.slowness import SLOW  # the checkers are slow to import
 

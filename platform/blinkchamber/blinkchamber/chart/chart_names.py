@@ -12,7 +12,7 @@ from pathlib import Path
 from chaosblink.instances import PlatformError
 
 PLATFORM_NAMESPACES = ("blinkchamber", "database", "identity", "ingress", "mail")
-LATER = ("mail",)
+OPTIONAL_NAMESPACES = ("mail",)
 """Namespaces that may be missing if an earlier release deployed the platform."""
 STARTS_AS_ROOT = {"postfix": "mail"}
 """Component -> the only namespace that allows root: Postfix starts its services as different users."""
@@ -40,8 +40,6 @@ FROM_HOST = (WHOLE_NODE, "upgrade")
 KIND_PREFIX = "kind-"
 """kind names the context of the cluster NAME `kind-NAME`."""
 
-IDENTITY_HOST = "identity.blinkchamber.test"
-VAULT_HOST = "vault.blinkchamber.test"
 EDGE_HOST = "edge.ingress.svc.cluster.local"
 REDIS_HOST = "redis-master.database.svc.cluster.local"
 """The servers' names for the edge and for the current master of set 1: each has one address per edge instance."""

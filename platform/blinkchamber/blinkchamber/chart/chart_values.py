@@ -19,10 +19,10 @@ from chaosblink.instances import PlatformError
 from chaosblink.system import scalars, schemas, text_files, yaml_files
 
 Values = dict[str, Any]
-ALONE = ("local", "off", "false", "no", "0")
+ASYNCHRONOUS_COMMITS = ("local", "off", "false", "no", "0")
 """PostgreSQL's words for a commit that waits for no standby."""
 CHOICES = {
-    "PG_SYNCHRONOUS_COMMIT": ("on", "remote_apply", "remote_write", "true", "yes", "1", *ALONE),
+    "PG_SYNCHRONOUS_COMMIT": ("on", "remote_apply", "remote_write", "true", "yes", "1", *ASYNCHRONOUS_COMMITS),
     "REDIS_APPENDFSYNC": ("always", "everysec", "no"),
     "SENTINEL_HOSTNAMES": ("yes", "no"),
 }
@@ -31,7 +31,7 @@ SWITCHES = ("VAULT_AUTO_UNSEAL",)
 """Variables that a start script compares with `true`, although the schema takes any text for them below `servers`."""
 
 
-def of_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
+def from_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
     """Return the values of `-f`, `--set` and `--set-string`; later ones win. PlatformError for an invalid one."""
     chosen: Values = {}
     for file in files:
@@ -40,7 +40,7 @@ def of_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str,
         if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
         _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
-        of_file = _as_typed(helm_syntax.of_file(text), written, schema())
+        of_file = _as_typed(helm_syntax.parse_file(text), written, schema())
         _check(of_file, f"{file}: ", partial=True)
         chosen = laid_over(chosen, of_file)
     for expression in sets:
@@ -188,7 +188,7 @@ def defaults() -> dict[str, str]:
 def _set(chosen: Values, option: str, expression: str, as_text: bool = False) -> Values:
     hint = r"; write it as key=value, and \, for a comma in a value"
     try:
-        given = _as_typed(helm_syntax.of_set(expression, as_text), None, schema())
+        given = _as_typed(helm_syntax.parse_set(expression, as_text), None, schema())
     except ValueError as error:
         raise PlatformError(f"{option} {expression}: {error}{hint}") from None
     chosen = laid_over(chosen, given, by_element=bool(re.search(r"\[\d+\]", expression)))
@@ -212,7 +212,7 @@ def webhook_host(values: Values) -> str:
     raise PlatformError("servers.alertmanager.env.ALERT_WEBHOOK: write it as http://HOST:PORT/")  # it may hold a secret
 
 
-def means_itself(host: str) -> bool:
+def is_own_host(host: str) -> bool:
     """Return whether a host name means the caller's own machine or namespace, as `localhost` does."""
     with suppress(ValueError):
         return ip_address(host).is_loopback or ip_address(host).is_unspecified
@@ -231,7 +231,10 @@ def _refuse_impossible(values: Values) -> None:
         for name in CHOICES.keys() & variables.keys():
             if variables[name].lower() not in ("", *CHOICES[name]):
                 raise PlatformError(f"{name}={variables[name]}: the server takes {', '.join(CHOICES[name])}")
-    if database["replicaCount"] == 1 and database["env"].get("PG_SYNCHRONOUS_COMMIT", "on").lower() not in ALONE:
+    if (
+        database["replicaCount"] == 1
+        and database["env"].get("PG_SYNCHRONOUS_COMMIT", "on").lower() not in ASYNCHRONOUS_COMMITS
+    ):
         raise PlatformError(
             "postgresql-ha.postgresql.replicaCount=1: every write would wait for a standby, and there is none; use 2 "
             "or more, or postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local"

@@ -20,7 +20,7 @@ LAST_INDEX = 65536
 """Helm's limit, which keeps a typo from making a huge list."""
 
 
-def of_set(expression: str, as_text: bool = False) -> Values:
+def parse_set(expression: str, as_text: bool = False) -> Values:
     """Return the values of `a.b=1,c[0]=x,d={y,z}`; ValueError for anything else. `as_text` is for `--set-string`."""
     values: Values = {}
     convert = _unescaped if as_text else _typed
@@ -75,7 +75,7 @@ def _typed(escaped: str) -> Any:
     return WORDS.get(text.lower(), text)
 
 
-def of_file(text: str) -> Values:
+def parse_file(text: str) -> Values:
     """Return the values of a file's text, which must be valid YAML."""
     return yaml.load(text, Loader=_HelmLoader) or {}
 

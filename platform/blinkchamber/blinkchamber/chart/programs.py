@@ -51,7 +51,7 @@ class Program(NamedTuple):
         return program.resolve(), version[1].decode(errors="replace")
 
 
-def _cached(folder: str, name: str) -> Path:
+def cache_path(folder: str, name: str) -> Path:
     """Return where a download is cached. Root's cache is in no home, because the servers' users must reach it."""
     cache = Path(os.environ.get("XDG_CACHE_HOME", ""))
     if not cache.is_absolute():

@@ -29,7 +29,7 @@ WORDS = {
 """What the report says in place of its general words."""
 
 
-def of(target: Target) -> dict[str, str]:
+def in_use(target: Target) -> dict[str, str]:
     """Return each stand-in of a platform by the product that it stands for."""
     stand_ins = STAND_INS | (LOCAL_STAND_INS if target.kind == "local" else {})
     for component, stand_in in OPTIONAL_STAND_INS.items():

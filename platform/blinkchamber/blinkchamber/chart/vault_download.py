@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import filelock
 
-from blinkchamber.chart.programs import _cached
+from blinkchamber.chart.programs import cache_path
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import of_caller
 from chaosblink.system.ownership import usual_umask
@@ -45,16 +45,16 @@ WITHIN_S = 900
 """Seconds that the whole download may take."""
 
 
-def place() -> Path:
+def cached_program() -> Path:
     """Return where the program is cached."""
-    return _cached(f"vault-{VERSION}", "vault")
+    return cache_path(f"vault-{VERSION}", "vault")
 
 
 def fetch(progress: Callable[[str], None]) -> Path:
     """Return the cached program, and download it if it is missing; PlatformError says why that is impossible."""
     if not (package := PACKAGES.get(platform.machine())):
         raise PlatformError(f"no build is pinned for {platform.machine()}")
-    program = place()
+    program = cached_program()
     if _is_complete(program, package):
         return program
     try:

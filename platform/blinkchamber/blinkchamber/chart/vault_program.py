@@ -18,7 +18,7 @@ find = Program("HashiCorp Vault", "vault", "version", rb"Vault v([^\s,]*)", HOW_
 """Refuses OpenBao, which is often installed under the same name."""
 
 
-def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
+def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return Vault's program for a new platform, or None if the values need none; PlatformError if it is missing."""
     vault = values["vault"]
     product = vault.get("product")

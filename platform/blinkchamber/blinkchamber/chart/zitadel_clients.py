@@ -21,8 +21,8 @@ def needs_set_up(values: dict[str, Any]) -> bool:
     return runs_program(values) or bool(is_stand_in(values) and generates)
 
 
-def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
-    """Return the fields of the set-up's `Order`, except for the edge and its CA; `secret` reads one by name."""
+def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
+    """Return the fields of the set-up's `SetupRequest`, except for the edge and its CA; `secret` reads one by name."""
     env = values["zitadel"]["env"]
     for_program = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
     return for_program | {
@@ -33,7 +33,7 @@ def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str
     }
 
 
-def files(secret: dict[str, str]) -> dict[str, str]:
+def secret_files(secret: dict[str, str]) -> dict[str, str]:
     """Return the content of the servers' secret files by name, from the secret that the set-up has stored in Vault."""
     ids = {key: value for key, value in secret.items() if key.endswith("_id")}
     ids["client_id"] = ids.pop("video_client_id", ids["client_id"])

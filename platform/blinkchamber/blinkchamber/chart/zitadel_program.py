@@ -10,7 +10,7 @@ from mmap import ACCESS_READ, mmap
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.chart.programs import Program, _cached
+from blinkchamber.chart.programs import Program, cache_path
 from blinkchamber.components.identity import runs_program
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
@@ -23,7 +23,7 @@ HOW_TO_GET = f"name the program of a version 4, or write `{_RELEASE}` to downloa
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
 
 
-def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
+def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program that the values name, None for the stand-in; PlatformError if it cannot be used."""
     if not runs_program(values):
         return None
@@ -33,7 +33,7 @@ def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: N
 
 
 def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
-    """Like `chosen`, but never run the program: it is for Linux, and this machine may be a Mac."""
+    """Like `choose`, but never run the program: it is for Linux, and this machine may be a Mac."""
     if not runs_program(values):
         return None
     refuse_unfit(values)
@@ -65,7 +65,7 @@ def find(path: str) -> Path:
 
 def _fetched(progress: Callable[[str], None]) -> Path:
     """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
-    program, problem = _cached("zitadel", "zitadel"), ""
+    program, problem = cache_path("zitadel", "zitadel"), ""
     variables = of_caller() | {"PATH": for_tools()["PATH"]} | {name: os.environ.get(name, "") for name in _MIRROR}
     command = ["bash", str(SCRIPTS / "fetch-zitadel.sh"), str(program.parent)]
     with subprocess.Popen(

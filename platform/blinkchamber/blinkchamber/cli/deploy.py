@@ -105,7 +105,7 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
 
     A part stays if the given values enable it. No other value is changed, and all volumes are kept.
     """
-    from blinkchamber.chart.capacity import PARTS, here, whole
+    from blinkchamber.chart.capacity import PARTS, size_with_all_parts, this_machine
     from blinkchamber.chart.chart_values import complete
     from blinkchamber.cluster.release import KIND, Release, values
     from blinkchamber.components.identity import runs_program
@@ -119,10 +119,10 @@ def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
     if not surplus:
         say("every deployed part stays")
         return
-    needed = whole(KIND, runs_program(deployed))
+    needed = size_with_all_parts(KIND, runs_program(deployed))
     say(
         f"removing {', '.join(surplus)} for the timed rounds: "
-        f"the complete stack needs {needed.cores:g} cores under load, and this machine has {here().cores:g}"
+        f"the complete stack needs {needed.cores:g} cores under load, and this machine has {this_machine().cores:g}"
     )
     release.upgrade({part: {"enabled": False} for part in surplus}, within)
 

@@ -108,7 +108,7 @@ def render(checks: list[Check]) -> str:
 
 
 def _machine_checks() -> list[Check]:
-    machine, load, python = capacity.here(), os.getloadavg()[0], sys.version_info
+    machine, load, python = capacity.this_machine(), os.getloadavg()[0], sys.version_info
     cores, free = allowed_cores(), machine.free_gib
     counted = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
@@ -141,7 +141,7 @@ def _machine_checks() -> list[Check]:
 def _parts_check(purpose: str, target: str, machine: capacity.Machine) -> Check:
     """Say which parts of a platform are left out here by default."""
     chosen = capacity.fitting(target, machine)
-    size, found = capacity.whole(target), capacity.said(target, machine, chosen)
+    size, found = capacity.size_with_all_parts(target), capacity.summary(target, machine, chosen)
     name = f"every part of a {purpose} ({size.cores:g} cores, {size.memory_gib:g} GiB)"
     return Check(name, all(part["enabled"] for part in chosen.values()), found)
 
@@ -192,7 +192,7 @@ def _program_checks() -> list[Check]:
 
 def _vault_checks() -> list[Check]:
     name = "HashiCorp Vault"
-    if not os.path.lexists(cached := vault_download.place()):
+    if not os.path.lexists(cached := vault_download.cached_program()):
         return [Check(name, False, "not downloaded yet; a new platform fetches it, unless it runs OpenBao")]
     try:
         program, version = vault_program.find(str(cached))

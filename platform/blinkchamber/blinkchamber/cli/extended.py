@@ -153,7 +153,7 @@ def describe(name: str, own: bool, **options: Any) -> None:
     from blinkchamber.chart import as_platform_file
 
     if own or (_target() == "local" and not any(options.values()) and name in standing()):
-        click.echo(as_platform_file.printed(open_target(name)))
+        click.echo(as_platform_file.platform_file_of(open_target(name)))
     else:
         _invoke_engine(cluster_commands.describe, name=name, **options)
 

@@ -91,11 +91,11 @@ def _overrides(
     from blinkchamber.local import network
     from blinkchamber.local.layout import load_values
 
-    chosen = chart_values.of_options(files, sets, texts)
+    chosen = chart_values.from_options(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
     local = os.environ.get(TARGET, "local") == "local"
     host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))
-    if chart_values.means_itself(host) and not (local and (os.geteuid() or not own_network)):
+    if chart_values.is_own_host(host) and not (local and (os.geteuid() or not own_network)):
         instead = f"http://{network.next_host()}:PORT/" if local else "that of a Service"
         raise PlatformError(
             f"ALERT_WEBHOOK: the Alertmanager has a network of its own, in which {host} is the Alertmanager; "
@@ -109,4 +109,4 @@ def or_in_cluster(name: str, *arguments: str) -> None:
     from blinkchamber.lifecycle import cluster_life
 
     if cluster := cluster_life.selected_cluster(name):
-        sys.exit(cluster.carry_out([*arguments]))
+        sys.exit(cluster.run_command([*arguments]))

@@ -59,7 +59,7 @@ def chart_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
     """Test the chart and return the exit code. `given` has the values of `FLAGS`, and `choices` all others."""
-    from blinkchamber.own_chart.planning import Request
+    from blinkchamber.own_chart.planning import InstallRequest
     from blinkchamber.own_chart.run import run
     from chaosblink.conformance.charts.renderer import Chart
 
@@ -72,6 +72,6 @@ def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
     names = {key: given[key] for key in ("release", "namespace", "chart_version") if given[key]}
     chart = Chart(given["chart"], tuple(map(str, choices["files"])), choices["sets"], choices["texts"], **names)
     commands = given["before_install"] or "", given["after_vault"] or ""
-    request = Request(chart, given["manifest"], *commands, given["image"], choices["file"])
+    request = InstallRequest(chart, given["manifest"], *commands, given["image"], choices["file"])
     options, earlier = run_commands.read_choices(choices)
     return run(request, options, earlier, choices["keep"], progress())

@@ -41,13 +41,13 @@ def up(
     name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False, all_parts: bool = False
 ) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
-    from blinkchamber.chart.capacity import fitting_memory, here
+    from blinkchamber.chart.capacity import fitting_memory, this_machine
     from blinkchamber.lifecycle import cluster_life
     from blinkchamber.lifecycle.platform_life import bring_up
 
     cluster = cluster_life.selected_cluster(name)
     if all_parts:
-        overrides = (json.dumps(fitting_memory("kind" if cluster else "local", here())), *overrides)
+        overrides = (json.dumps(fitting_memory("kind" if cluster else "local", this_machine())), *overrides)
     if cluster:
         say = progress()
         if replace_unreachable:
@@ -97,7 +97,7 @@ def down(name: str) -> None:
     from blinkchamber.local.bring_up import down as remove
 
     cluster = cluster_life.selected_cluster(name)
-    if creator.current() not in ("", creator.of(cluster.state if cluster else state_of(name))):
+    if creator.current() not in ("", creator.recorded_in(cluster.state if cluster else state_of(name))):
         click.echo(f"nothing is removed, because this job has created no platform {name}")
         return
     if cluster:

@@ -35,7 +35,7 @@ WITHIN_S = 5.0
 logger = logging.getLogger(__name__)
 
 
-def login_route(target: Target) -> LoginRoute:
+def route_with_client_ids(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity; with the stand-in's fixed ids if Vault provides no others."""
     password, token = (str(target.secret_file(name)) for name in ("user-password", "login-client-token"))
     forms = runs_program(target.settings)

@@ -82,7 +82,7 @@ def compose(run: str, identity: str, sender: str, recipient: str) -> bytes:
     return f"{MARK}: {run} {identity} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
 
 
-def name(received: bytes) -> str:
+def id_of(received: bytes) -> str:
     """Return the id of a mail; its headers are enough."""
     return MARKED.findall(received)[0][0].decode()
 
@@ -91,7 +91,7 @@ def recognise(received: bytes) -> str:
     """Return the id of a delivered mail. A changed mail gets another id, so that the original counts as missing."""
     sent = MARKED.split(received, maxsplit=1)[-1]
     digest = MARKED.findall(received)[0][1].decode()
-    return name(received) + ("" if hashlib.sha256(sent).hexdigest() == digest else " (changed)")
+    return id_of(received) + ("" if hashlib.sha256(sent).hexdigest() == digest else " (changed)")
 
 
 class MailPath(Path):
@@ -237,7 +237,7 @@ class Mailboxes(Reader):
         acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
 
         def arrived() -> bool:
-            delivered = [name(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
+            delivered = [id_of(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
             return acknowledged <= set(delivered) and len(delivered) == len(set(delivered))
 
         with contextlib.suppress(Timeout):  # a checker names what is missing or duplicated

@@ -48,7 +48,9 @@ class EventsRoute:
 
 def login_route(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity."""
-    return replace(credentials.login_route(target), users=int(target.settings["zitadel"]["env"]["SEED_USERS"]))
+    return replace(
+        credentials.route_with_client_ids(target), users=int(target.settings["zitadel"]["env"]["SEED_USERS"])
+    )
 
 
 def mail_route(target: Target) -> MailRoute | None:

@@ -1,8 +1,8 @@
 """Creates the suite's project, applications and test users in ZITADEL, through its API.
 
-`Setup` does this for BlinkChamber, and stores the ids and secrets in Vault. The installers run it as a program:
-`python -m blinkchamber.clients.zitadel_setup` reads an `Order` as one line of JSON, and prints Vault's secret as JSON.
-A second run creates only what is missing, and keeps secrets that still work.
+`BlinkChamberSetup` does this for BlinkChamber, and stores the ids and secrets in Vault. A second run creates only what
+is missing, and keeps secrets that still work. The installers run `python -m blinkchamber.clients.zitadel_setup`, which
+reads a `SetupRequest` as one line of JSON, and prints Vault's secret as JSON.
 
 `GuestSetup` does it for the ZITADEL of a user's own chart, and returns the account for a platform file.
 """
@@ -64,7 +64,7 @@ USERS = "user.v2.UserService"
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class SetupRequest:
     """What the installer passes in; `within_s` is the deadline of each step."""
 
     edge: str
@@ -160,10 +160,10 @@ class _Administrator:
         return self._zitadel.post(path, json=body, headers={"authorization": f"Bearer {self._token}"})
 
 
-class Setup(_Administrator):
+class BlinkChamberSetup(_Administrator):
     """BlinkChamber's set-up, which also has an API, and keeps its secrets in Vault."""
 
-    def __init__(self, order: Order, zitadel: httpx.Client, secrets: httpx.Client) -> None:
+    def __init__(self, order: SetupRequest, zitadel: httpx.Client, secrets: httpx.Client) -> None:
         super().__init__(zitadel, order.admin_token, order.within_s)
         self._order, self._vault = order, secrets
 
@@ -330,13 +330,13 @@ def json_of(answer: httpx.Response) -> Json:
 
 def main() -> None:
     """Set ZITADEL up through the edge; on failure, print one line and exit with code 2."""
-    order = Order(**json.loads(sys.stdin.readline()))
+    order = SetupRequest(**json.loads(sys.stdin.readline()))
     with (
         https.client(order, order.edge, 443, host=identity.HOST, timeout=REQUEST_S) as zitadel,
         https.client(order, order.edge, 8200, host=vault.HOST, timeout=REQUEST_S) as secrets,
     ):
         try:
-            print(json.dumps(Setup(order, zitadel, secrets).run()))
+            print(json.dumps(BlinkChamberSetup(order, zitadel, secrets).run()))
         except PlatformError as error:
             print(error, file=sys.stderr)
             sys.exit(2)

@@ -17,7 +17,7 @@ def wanted(api: Api, authority: str) -> list[Json]:
 
     Empty if it is not installed, or if Vault has not got the CA's key, which it gets when the platform is installed.
     """
-    if not generated.serves(api, VERSION.removeprefix("/apis/")):
+    if not generated.has_api_group(api, VERSION.removeprefix("/apis/")):
         return []
     if "ca.pem" in api.secret(*chart_names.VAULT_INIT):
         password = api.secret("blinkchamber", chart_names.SECRETS)["vault-certificates-password"]
@@ -39,4 +39,4 @@ def trust(api: Api, authorities: bytes) -> None:
 
 def _has_issuers(api: Api) -> bool:
     """Return whether the issuers' Secrets exist; they are created together, so one is enough."""
-    return generated.held_secret(api, NAMESPACES[-1], ISSUER) is not None
+    return generated.secret_or_none(api, NAMESPACES[-1], ISSUER) is not None

@@ -14,8 +14,8 @@ from cryptography import x509
 
 from blinkchamber.chart import chart_names, secret_files
 from blinkchamber.chart.certificates import Authority
-from blinkchamber.chart.chart_names import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
-from blinkchamber.components import ALL
+from blinkchamber.chart.chart_names import EDGE_HOST
+from blinkchamber.components import ALL, identity, vault
 from blinkchamber.components.edge import Edge
 from blinkchamber.components.postgresql import PASSWORDS
 from blinkchamber.locations import CHART
@@ -36,7 +36,7 @@ SERVERS: dict[str, Json] = {
 }
 """Additional servers: their entries list their secrets and the host names for their certificates."""
 
-_HOLDERS: dict[str, tuple[str, ...]] = {
+_CORE_SECRETS: dict[str, tuple[str, ...]] = {
     "blinkchamber": (
         "seal-key",
         "zitadel-password",
@@ -72,9 +72,9 @@ _HOLDERS: dict[str, tuple[str, ...]] = {
     ),
 }
 """The secrets of the core's servers, by namespace."""
-HOLDERS = {
+SECRETS_BY_NAMESPACE = {
     place: (*names, *{name for entry in SERVERS.values() if entry["namespace"] == place for name in entry["secrets"]})
-    for place, names in _HOLDERS.items()
+    for place, names in _CORE_SECRETS.items()
 }
 """Namespace -> exactly the secrets that its pods mount. vault-setup adds the suite's login to Vault."""
 
@@ -95,7 +95,7 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
         "blinkchamber",
         "vault-tls",
         (
-            VAULT_HOST,
+            vault.HOST,
             "*.vault-internal.blinkchamber.svc.cluster.local",
             "vault.blinkchamber.svc.cluster.local",
             "vault.blinkchamber.svc",
@@ -105,7 +105,7 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
         ("database", f"{server}-tls", (server, EDGE_HOST, *(f"{name}.database.svc.cluster.local" for name in services)))
         for server, services in SERVICES.items()
     ),
-    ("identity", "identity-tls", ("identity", IDENTITY_HOST)),
+    ("identity", "identity-tls", ("identity", identity.HOST)),
     ("blinkchamber", "injector-tls", ("vault-agent-injector-svc.blinkchamber.svc",)),
     ("ingress", "edge-tls", (*Edge.certificate, "edge.ingress.svc")),
     *((entry["namespace"], f"{name}-tls", tuple(entry["hosts"])) for name, entry in SERVERS.items() if entry["hosts"]),
@@ -115,21 +115,23 @@ CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
 
 def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
     """Create missing secrets in all namespaces, reusing values from other namespaces, and return the number created."""
-    existing = {namespace: held_secret(api, namespace, SECRET) for namespace in HOLDERS}
+    existing = {namespace: secret_or_none(api, namespace, SECRET) for namespace in SECRETS_BY_NAMESPACE}
     values: dict[str, bytes] = {}
     for data in existing.values():
         values |= data or {}
     # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
-    fresh = secret_files.fresh(chain(*HOLDERS.values()), generated_ids and "login-client-token" not in values)
+    fresh = secret_files.fresh(
+        chain(*SECRETS_BY_NAMESPACE.values()), generated_ids and "login-client-token" not in values
+    )
     created = 0
-    for namespace, names in HOLDERS.items():
+    for namespace, names in SECRETS_BY_NAMESPACE.items():
         missing = {
             name: values.setdefault(name, fresh[name]) for name in names if name not in (existing[namespace] or {})
         }
         created += len(missing)
         if missing:
             put_secret(api, namespace, SECRET, missing)
-    if held_secret(api, *chart_names.VAULT_INIT) is None:  # create it empty, because the Job may only update it
+    if secret_or_none(api, *chart_names.VAULT_INIT) is None:  # create it empty, because the Job may only update it
         put_secret(api, *chart_names.VAULT_INIT, {})
     return created
 
@@ -141,23 +143,23 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     With `renewed`, a Vault that is not set up yet gets the key, and the certificates are valid for hours only.
     """
     authority = _authority_in_use(api)
-    if authority and all(held_secret(api, namespace, name) for namespace, name, _ in CERTIFICATES):
+    if authority and all(secret_or_none(api, namespace, name) for namespace, name, _ in CERTIFICATES):
         return authority, False
-    vault_gets_key = renewed and not held_secret(api, *chart_names.VAULT_INIT)
+    vault_gets_key = renewed and not secret_or_none(api, *chart_names.VAULT_INIT)
     new_authority = Authority("blinkchamber", LIFETIME, vault_gets_key)
     for namespace, name, names in CERTIFICATES:
         put_secret(api, namespace, name, new_authority.files(["127.0.0.1"], list(names)), TLS)
     if vault_gets_key:
         put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": new_authority.with_key()})
     pem = new_authority.certificate().decode()
-    for namespace in HOLDERS:
+    for namespace in SECRETS_BY_NAMESPACE:
         put_ca(api, namespace, pem)
     return pem, True
 
 
 def _authority_in_use(api: Api) -> str | None:
     """Return the CA (PEM) if all namespaces have the same one and it does not expire soon; otherwise None."""
-    copies = {_ca(api, namespace) for namespace in HOLDERS}
+    copies = {_ca(api, namespace) for namespace in SECRETS_BY_NAMESPACE}
     if len(copies) != 1 or None in copies:
         return None
     pem = copies.pop() or ""
@@ -165,7 +167,7 @@ def _authority_in_use(api: Api) -> str | None:
     return pem if remaining > RENEW_BEFORE else None
 
 
-def serves(api: Api, group: str) -> bool:
+def has_api_group(api: Api, group: str) -> bool:
     """Return whether the cluster has this group of its API, such as `cert-manager.io/v1`."""
     with suppress(Missing):
         api.ask(f"look for {group}", f"/apis/{group}")
@@ -173,7 +175,7 @@ def serves(api: Api, group: str) -> bool:
     return False
 
 
-def held_secret(api: Api, namespace: str, name: str) -> dict[str, bytes] | None:
+def secret_or_none(api: Api, namespace: str, name: str) -> dict[str, bytes] | None:
     """Return a Secret's values; None if there is no such Secret."""
     try:
         return api.secret(namespace, name)

@@ -16,7 +16,7 @@ def variables(
     values = complete(release_values(context, overrides, None))
     programs = {
         "ZITADEL": zitadel_program.for_image(values, progress),
-        "HASHICORP_VAULT": vault_program.chosen(values, progress),
+        "HASHICORP_VAULT": vault_program.choose(values, progress),
     }
     return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
 

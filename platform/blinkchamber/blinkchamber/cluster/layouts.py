@@ -14,7 +14,7 @@ from chaosblink.platforms.kubernetes.names import COMPONENT
 NAME = "app.kubernetes.io/name"
 
 
-class Layout(NamedTuple):
+class PodLayout(NamedTuple):
     """Pods with these labels run an instance of `component` in the container `container`."""
 
     labels: Mapping[str, str]
@@ -23,18 +23,18 @@ class Layout(NamedTuple):
 
 
 PRODUCTS = (
-    Layout({NAME: "vault", "component": "server"}, "vault", "vault"),  # vault-helm 0.34.1
-    Layout({NAME: "openbao", "component": "server"}, "vault", "openbao"),  # openbao-helm 0.29.2
-    Layout({NAME: "zitadel", COMPONENT: "start"}, "identity", "zitadel"),  # zitadel-charts 9.34.0
+    PodLayout({NAME: "vault", "component": "server"}, "vault", "vault"),  # vault-helm 0.34.1
+    PodLayout({NAME: "openbao", "component": "server"}, "vault", "openbao"),  # openbao-helm 0.29.2
+    PodLayout({NAME: "zitadel", COMPONENT: "start"}, "identity", "zitadel"),  # zitadel-charts 9.34.0
     # Mailu's chart 2.7.1 names its components like the stand-in's, but the suite has no clients for Mailu.
-    Layout({NAME: "mailu"}, "", ""),
+    PodLayout({NAME: "mailu"}, "", ""),
 )
 
 
-def of(labels: Mapping[str, str]) -> Layout:
+def layout_for(labels: Mapping[str, str]) -> PodLayout:
     """Return the layout of a pod with these labels; its component is empty if the pod runs none."""
     for layout in PRODUCTS:
         if layout.labels.items() <= labels.items():
             return layout
     component = labels.get(COMPONENT, "")
-    return Layout({COMPONENT: component}, component, component)
+    return PodLayout({COMPONENT: component}, component, component)

@@ -13,14 +13,14 @@ from typing import Any
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.capacity import fitting, here, said
+from blinkchamber.chart.capacity import fitting, summary, this_machine
 from blinkchamber.chart.chart_names import is_kind
 from blinkchamber.chart.chart_values import cheap, complete, laid_over, overridden, security_of, with_text_variables
 from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.chart.zitadel_program import refuse_unfit
 from blinkchamber.cluster import cert_manager, generated, vault_product, zitadel
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
-from blinkchamber.cluster.values import settle
+from blinkchamber.cluster.values import take_over_fields
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.redis import sentinels_have_password
 from blinkchamber.components.vault import is_hashicorp
@@ -65,12 +65,12 @@ def images(file: Path) -> dict[str, Any]:
     return {"images": chosen}
 
 
-def usual(context: str, zitadel: bool = False) -> dict[str, Any]:
+def default_values(context: str, zitadel: bool = False) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind(context):
         return {}
     of_kind = laid_over(cheap(), yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"))
-    return laid_over(of_kind, fitting(KIND, here(), zitadel))
+    return laid_over(of_kind, fitting(KIND, this_machine(), zitadel))
 
 
 def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
@@ -79,7 +79,7 @@ def values(context: str, overrides: tuple[str, ...], images_file: Path | None, u
     For an upgrade the usual ones are omitted, because they must not override values given earlier. PlatformError if the
     result is invalid together with the chart's own values.
     """
-    chosen = {} if upgrade else usual(context, runs_program(overridden({}, overrides)))
+    chosen = {} if upgrade else default_values(context, runs_program(overridden({}, overrides)))
     if images_file:
         chosen = laid_over(chosen, images(images_file))
     chosen = with_text_variables(overridden(chosen, overrides))
@@ -117,9 +117,9 @@ class Release:
             with self._helm_action("uninstall") as client:
                 client.uninstall(120)
         if is_kind(self.api.cluster):
-            self._progress(said(KIND, here(), complete(chosen)))
+            self._progress(summary(KIND, this_machine(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
-        chosen = vault_product.settle(self.api, chosen)
+        chosen = vault_product.with_product(self.api, chosen)
         self._apply_webhook(chosen)
         with self._helm_action("install") as client:
             client.install(CHART, chosen, within)
@@ -146,13 +146,15 @@ class Release:
         """
         if not self.helm_status():
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
-        before = laid_over(laid_over(usual(self.api.cluster), security_of(self.all_values())), self.chosen_values())
+        before = laid_over(
+            laid_over(default_values(self.api.cluster), security_of(self.all_values())), self.chosen_values()
+        )
         chosen = with_text_variables(laid_over(before, chosen))
         if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):  # as in a copy of values.yaml
             chosen = laid_over(chosen, {"vault": {"product": "vault"}})
         _refuse_impossible_upgrade(before, chosen)
         chosen = laid_over(chosen, self._ensure_generated(chosen))
-        settle(Applier(self.api), rendered(chosen))
+        take_over_fields(Applier(self.api), rendered(chosen))
         with self._helm_action("upgrade") as client:
             client.upgrade(CHART, chosen, within)
         if runs_program(chosen):  # the Vault of an earlier release's stand-in has no role for the set-up
@@ -161,7 +163,7 @@ class Release:
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
         self.helm_status()
-        settle(Applier(self.api), rendered(self.chosen_values(revision)))
+        take_over_fields(Applier(self.api), rendered(self.chosen_values(revision)))
         earlier_ca = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
         current_ca = generated.bundle_in_use(self.api)
         if not earlier_ca or current_ca in ("", earlier_ca):
@@ -267,7 +269,7 @@ class Release:
 
     def _create_namespaces(self, allow_chaos: bool) -> None:
         """Create the missing namespaces. One that the user has made keeps its Pod Security level, and is not purged."""
-        for name in generated.HOLDERS:
+        for name in generated.SECRETS_BY_NAMESPACE:
             labels = dict([chart_names.PART_OF])
             if name != names.NAMESPACE:
                 labels[POD_SECURITY] = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
@@ -349,7 +351,7 @@ def _refuse_impossible_upgrade(before: dict[str, Any], chosen: dict[str, Any]) -
 def _is_ours(namespace: Json) -> bool:
     """Return whether the installer has created a namespace with the platform's label, which the owner uses too."""
     name = namespace["name"]
-    return name == names.NAMESPACE or (name in generated.HOLDERS and POD_SECURITY in namespace["labels"])
+    return name == names.NAMESPACE or (name in generated.SECRETS_BY_NAMESPACE and POD_SECURITY in namespace["labels"])
 
 
 def _shared_settings(chosen: dict[str, Any]) -> set[tuple[str, bool]]:

@@ -12,7 +12,7 @@ from typing import Any
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster import layouts, watched
-from blinkchamber.cluster.layouts import Layout
+from blinkchamber.cluster.layouts import PodLayout
 from blinkchamber.components import ALL
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
@@ -32,7 +32,9 @@ WORKLOADS_FRESH_S = 2.0
 def namespaces(api: Api) -> tuple[str, ...]:
     """Return the platform's namespaces; those added by later releases only if the caller can read them."""
     return tuple(
-        name for name in chart_names.PLATFORM_NAMESPACES if name not in chart_names.LATER or _can_read(api, name)
+        name
+        for name in chart_names.PLATFORM_NAMESPACES
+        if name not in chart_names.OPTIONAL_NAMESPACES or _can_read(api, name)
     )
 
 
@@ -60,7 +62,7 @@ class ReleaseListing(Listing):
         listed = watched.items(self._api, f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
         pods = {pod["metadata"]["name"]: pod for pod in listed}
         for workload in self._workloads_in(namespace):
-            layout = layouts.of(workload["spec"]["template"]["metadata"].get("labels", {}))
+            layout = layouts.layout_for(workload["spec"]["template"]["metadata"].get("labels", {}))
             component = layout.component
             if component not in PORTS:
                 continue
@@ -100,7 +102,7 @@ def _replicas(workload: Json) -> int:
 
 
 def _pods_of_deployment(
-    name: str, layout: Layout, replicas: int, pods: dict[str, Json]
+    name: str, layout: PodLayout, replicas: int, pods: dict[str, Json]
 ) -> list[tuple[str, Json | None]]:
     """Return its pods, except ended or terminating ones, and a placeholder name for each missing one."""
     present = sorted(
@@ -115,14 +117,14 @@ def _pods_of_deployment(
     return [(each, pods.get(each)) for each in [*present, *missing]]
 
 
-def _instance(name: str, layout: Layout, ordinal: int, pod: Json | None) -> Instance:
+def _instance(name: str, layout: PodLayout, ordinal: int, pod: Json | None) -> Instance:
     status: dict[str, Any] = (pod or {}).get("status") or {}
     spec: dict[str, Any] = (pod or {}).get("spec") or {}
     address = status.get("podIP") or NOWHERE
     return Instance(name, layout.component, ordinal, address, _port(layout, spec), spec.get("nodeName") or "")
 
 
-def _port(layout: Layout, spec: dict[str, Any]) -> int:
+def _port(layout: PodLayout, spec: dict[str, Any]) -> int:
     """Return the usual port if the container declares it or none; otherwise the first one that it declares."""
     containers = [container for container in spec.get("containers", []) if container["name"] == layout.container]
     declared = [int(port["containerPort"]) for container in containers for port in container.get("ports", [])]

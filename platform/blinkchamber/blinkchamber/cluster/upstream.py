@@ -17,7 +17,7 @@ from blinkchamber import helm
 from blinkchamber.chart import chart_names
 from blinkchamber.chart.chart_values import complete, laid_over, merged
 from blinkchamber.cluster import vault_product, zitadel
-from blinkchamber.cluster.generated import held_secret, put_secret, serves
+from blinkchamber.cluster.generated import has_api_group, put_secret, secret_or_none
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import PART_OF
 from blinkchamber.cluster.values import read_deployed
@@ -123,7 +123,7 @@ def _install_one(api: Api, release: Json, values: Json, within: int) -> str:
         if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
             client.uninstall(within)
             status = ""
-        if "shared" in release and status in ("", "deployed") and serves(api, release["shared"]):
+        if "shared" in release and status in ("", "deployed") and has_api_group(api, release["shared"]):
             return "not installed: the cluster has one"
         if status:
             client.upgrade(chart, values, within, *options, wait=wait)
@@ -194,7 +194,7 @@ def _share_secrets(api: Api) -> None:
         "zitadel-config": {"config.yaml": json.dumps(settings).encode(), "admin-password": administrator.encode()},
     }
     for name, values in wanted.items():
-        if held_secret(api, "identity", name) is None:
+        if secret_or_none(api, "identity", name) is None:
             put_secret(api, "identity", name, values)
 
 

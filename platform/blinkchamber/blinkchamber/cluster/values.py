@@ -59,14 +59,12 @@ def suite_image(values: dict[str, Any]) -> str:
 
 
 SCALE = "scale"
+"""The subresource through which `kubectl scale` sets the number of pods."""
+HELM = "helm"
+"""Helm's field manager. Releases of earlier versions have the name of the Python that installed them."""
 
 
-def helms_name() -> str:
-    """Return Helm's field manager. Releases of earlier versions have the name of the Python that installed them."""
-    return "helm"
-
-
-def settle(applier: Applier, objects: list[Json]) -> None:
+def take_over_fields(applier: Applier, objects: list[Json]) -> None:
     """Make Helm the owner of all fields that any Helm applied to these objects; skip missing objects.
 
     PlatformError if one cannot be read or changed.
@@ -75,13 +73,13 @@ def settle(applier: Applier, objects: list[Json]) -> None:
     for each in objects:
         metadata = (existing(api, each) or {}).get("metadata", {})
         before = metadata.get("managedFields", [])
-        if (after := settled(before, helms_name())) != before:
+        if (after := with_one_manager(before, HELM)) != before:
             change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
             what = f"take over {each['kind']} {each['metadata']['name']}"
             api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE)
 
 
-def settled(entries: list[Json], name: str) -> list[Json]:
+def with_one_manager(entries: list[Json], name: str) -> list[Json]:
     """Return the field owners with `name` as the only applier, and without owners of the number of pods."""
     kept = [one for one in entries if one.get("subresource") != SCALE]
     applied = [one for one in kept if one["operation"] == "Apply" and not one.get("subresource")]

@@ -20,7 +20,7 @@ def volumes(api: Api) -> list[Json]:
     return list(api.ask("list Vault's volumes", f"{NAMESPACE}/persistentvolumeclaims", labelSelector=selector)["items"])
 
 
-def settle(api: Api, chosen: Values) -> Values:
+def with_product(api: Api, chosen: Values) -> Values:
     """Return the values with `vault.product` set, and record it; PlatformError if existing volumes do not fit it."""
     vault = complete(chosen)["vault"]
     if not vault["enabled"]:

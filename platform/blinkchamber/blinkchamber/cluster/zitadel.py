@@ -54,11 +54,13 @@ def keep_admin_token(api: Api) -> None:
 def _order(api: Api, values: Json) -> Json:
     """Return the request for the set-up program."""
     passwords = api.secret(NAMESPACE, chart_names.SECRETS)
-    token = (generated.held_secret(api, *ADMINISTRATOR) or {}).get("pat")
+    token = (generated.secret_or_none(api, *ADMINISTRATOR) or {}).get("pat")
     if not token:
         raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
     edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
-    order = zitadel_clients.order(values, lambda name: passwords[name].decode().strip(), token.decode().strip())
+    order = zitadel_clients.request_fields(
+        values, lambda name: passwords[name].decode().strip(), token.decode().strip()
+    )
     return order | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
 
 
@@ -78,8 +80,8 @@ def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
 
 def _hand_out(api: Api, secret: dict[str, str]) -> None:
     """Write ZITADEL's generated ids and secrets over the installer's placeholders, in every namespace."""
-    files = zitadel_clients.files(secret)
-    for namespace, names in generated.HOLDERS.items():
+    files = zitadel_clients.secret_files(secret)
+    for namespace, names in generated.SECRETS_BY_NAMESPACE.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in names}:
             generated.put_secret(api, namespace, chart_names.SECRETS, wanted)
 

@@ -30,7 +30,7 @@ WITHIN_S = 15.0
 NAME = "app.kubernetes.io/name"
 
 
-def of(target: Target) -> ReleaseTarget:
+def as_release(target: Target) -> ReleaseTarget:
     """Return the target as one in a cluster; PlatformError if it is not."""
     if not isinstance(target, ReleaseTarget):
         raise PlatformError(f"platform {target.name!r} is not in a cluster")
@@ -38,12 +38,12 @@ def of(target: Target) -> ReleaseTarget:
 
 
 @contextmanager
-def asking(target: Target, token: str = "") -> Iterator[httpx.Client]:
+def api_client(target: Target, token: str = "") -> Iterator[httpx.Client]:
     """Yield a client of the cluster's API with the run's own rights, or with those of a token.
 
     It never raises for a status: forbidden requests return 403.
     """
-    api = of(target).api
+    api = as_release(target).api
     trust = lenient(ssl.create_default_context(cafile=api.configuration.ssl_ca_cert))
     if api.configuration.cert_file and not token:  # how users authenticate from outside the cluster
         trust.load_cert_chain(api.configuration.cert_file, api.configuration.key_file)
@@ -64,9 +64,9 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
     """
     version, _, kind = path.partition(":")
     objects: list[Json] = []
-    for namespace in namespaces or of(target).namespaces:
+    for namespace in namespaces or as_release(target).namespaces:
         what = f"list {kind} in namespace {namespace}"
-        objects += of(target).api.ask(what, f"/{version}/namespaces/{namespace}/{kind}")["items"]
+        objects += as_release(target).api.ask(what, f"/{version}/namespaces/{namespace}/{kind}")["items"]
     return objects
 
 
@@ -87,7 +87,7 @@ def _is_of_server(pod: Json) -> bool:
     return bool(owners & {"StatefulSet", "ReplicaSet"})
 
 
-def called(pod: Json) -> str:
+def full_name(pod: Json) -> str:
     """Return a pod's `namespace/name`."""
     return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
 
@@ -130,7 +130,7 @@ def program() -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
+class CommandResult:
     """The result of a command; `seconds` is its duration by this machine's clock."""
 
     code: int
@@ -147,7 +147,7 @@ class Kubectl:
     done: list[tuple[str, float]] = field(default_factory=list)
     """All commands so far, without the context, and their seconds."""
 
-    def tried(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> Done:
+    def tried(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> CommandResult:
         """Run a command and return its result, also if it fails; PlatformError after `within` seconds."""
         began = time.monotonic()
         command = [program(), f"--context={self.context}", *arguments]
@@ -157,7 +157,7 @@ class Kubectl:
             raise PlatformError(f"kubectl {shlex.join(arguments)} did not end within {within:g} s") from None
         seconds = time.monotonic() - began
         self.done.append((shlex.join(["kubectl", *arguments]), seconds))
-        return Done(ended.returncode, ended.stdout, ended.stderr, seconds)
+        return CommandResult(ended.returncode, ended.stdout, ended.stderr, seconds)
 
     def __call__(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
         """Run a command and return its standard output; PlatformError if it fails."""

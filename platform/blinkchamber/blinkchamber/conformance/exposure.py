@@ -111,7 +111,7 @@ def _inspected(target: Any, instance: Instance) -> Inspection:
     return Inspection(environments, frozenset(handed.split()), bool(token))
 
 
-def each(components: Iterable[str]) -> list[Any]:
+def component_parameters(components: Iterable[str]) -> list[Any]:
     """Return parameters for tests that inspect a component; one process runs them all and inspects only once."""
     return [pytest.param(one, marks=pytest.mark.xdist_group(f"look-{one}")) for one in components]
 
@@ -128,20 +128,20 @@ ANY_SECRET = "redis-password"
 """A secret that every platform has; its folder contains all the others."""
 
 
-def writings(target: Target) -> dict[bytes, str]:
+def secret_forms(target: Target) -> dict[bytes, str]:
     """Return all forms of the platform's secrets (plain, percent-encoded, hexadecimal, base64) with their files' names.
 
     OSError or PlatformError if they cannot be read.
     """
-    return _forms_of(held(target))
+    return _forms_of(secret_contents(target))
 
 
-def writings_at_hand(target: Target) -> dict[bytes, str]:
-    """Return `writings` of only those secrets that this process has as files; in a cluster, a run has no others."""
+def mounted_secret_forms(target: Target) -> dict[bytes, str]:
+    """Return `secret_forms` of only those secrets that this process has as files; in a cluster, a run has no others."""
     return _forms_of(_files_beside(target.secret_file(ANY_SECRET)))
 
 
-def held(target: Target) -> dict[str, bytes]:
+def secret_contents(target: Target) -> dict[str, bytes]:
     """Return the contents of the platform's secret files by name."""
     if isinstance(target, ReleaseTarget):
         return target.every_secret()

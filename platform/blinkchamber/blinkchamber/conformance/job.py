@@ -13,7 +13,7 @@ from pathlib import Path
 import click
 
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import writings, writings_at_hand
+from blinkchamber.conformance.exposure import mounted_secret_forms, secret_forms
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.lifecycle import cluster_life
 from blinkchamber.lifecycle.platform_life import running_platform
@@ -114,7 +114,7 @@ def run_soak(
     with running_platform(name, overrides, keep, progress) as target:
         again = " ".join(["chaosblink", *command, target.options]).rstrip()
         options = ["-n0", f"--soak={number}", f"--seed={seed}"]
-        return _try(target, "soak", [SUITES / SOAKED[what] / "test_soak.py"], options, again, writings_at_hand)
+        return _try(target, "soak", [SUITES / SOAKED[what] / "test_soak.py"], options, again, mounted_secret_forms)
 
 
 def run_procedures(name: str, only: str) -> int:
@@ -146,7 +146,7 @@ def _try(
     files: Iterable[Path],
     options: Iterable[str],
     command: str = "",
-    secrets: Callable[[Target], dict[bytes, str]] = writings,
+    secrets: Callable[[Target], dict[bytes, str]] = secret_forms,
     into: Path | None = None,
 ) -> int:
     """Run test files on a platform that is already held, write verdicts and report, and return the exit code.
@@ -177,7 +177,7 @@ def _record(
     files: Iterable[Path],
     options: Iterable[str],
     command: str = "",
-    secrets: Callable[[Target], dict[bytes, str]] = writings,
+    secrets: Callable[[Target], dict[bytes, str]] = secret_forms,
 ) -> list[Verdict]:
     """Run test files, and store their verdicts in a run's folder."""
     listed = VerdictList()

@@ -33,7 +33,7 @@ ARRIVED_WITHIN_S = 180.0
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class SoakLoad:
     """A client's path, how many operations make one mail or film, and what is killed meanwhile."""
 
     path: PathSpec
@@ -42,12 +42,12 @@ class Kind:
 
 
 KINDS = {
-    "mails": Kind(
+    "mails": SoakLoad(
         PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE),
         1,
         ("postfix/any", "dovecot/any", "mailfront/any", "webmail/any", *LEADERS),
     ),
-    "films": Kind(
+    "films": SoakLoad(
         PathSpec("videoapp/upload", 50, LOGIN_DEADLINE),
         CHUNKS,
         ("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),

@@ -140,7 +140,7 @@ def left(api: Api, recorded: Recorded) -> list[str]:
 def scale(api: Api, namespace: str, name: str, replicas: int) -> None:
     """Set a Deployment's number of pods.
 
-    Uses the subresource like `kubectl scale`: an upgrade resets such a number (`values.settle`), but fails with a
+    Uses the subresource like `kubectl scale`: an upgrade resets such a number (cluster/values.py), but fails with a
     conflict if the number was written into the Deployment.
     """
     path, body = f"{APPS}/namespaces/{namespace}/deployments/{name}/scale", {"spec": {"replicas": replicas}}

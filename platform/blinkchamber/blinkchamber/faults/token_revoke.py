@@ -153,7 +153,7 @@ def delete_account(api: Api, namespace: str, name: str, uid: str) -> None:
 def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) -> None:
     """Apply an account; with `rehearse`, only check whether that would be allowed.
 
-    Uses server-side apply: an upgrade takes over applied objects (`values.settle`), but fails with a conflict if they
+    Uses server-side apply: an upgrade takes over applied objects (cluster/values.py), but fails with a conflict if they
     were created differently.
     """
     name = body["metadata"]["name"]

@@ -69,7 +69,7 @@ class Cluster:
         if not self._exists() or creator.current():
             overrides = self._create(overrides, progress)
         _deploy(connect(self.name), command_options(self.name), overrides, progress)
-        if self.carry_out(["status", "--within", str(REDUNDANT_WITHIN_S)]):
+        if self.run_command(["status", "--within", str(REDUNDANT_WITHIN_S)]):
             hint = "`chaosblink status --target kind`"
             raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {hint}")
 
@@ -109,7 +109,7 @@ class Cluster:
 
     def remove_if_unreachable(self, progress: Progress) -> None:
         """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
-        if self.kind != KIND or (creator.current() and not creator.of(self.state)):
+        if self.kind != KIND or (creator.current() and not creator.recorded_in(self.state)):
             return
         self._refuse_foreign()
         try:
@@ -120,7 +120,7 @@ class Cluster:
             progress(f"cluster kind-{self.name} cannot be reached; removing what is left of it")
             self.down()
 
-    def carry_out(self, arguments: list[str]) -> int:
+    def run_command(self, arguments: list[str]) -> int:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
         rolls_back = arguments[0] == "rollback"
         if rolls_back:

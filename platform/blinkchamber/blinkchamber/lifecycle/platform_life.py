@@ -32,12 +32,12 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     """Bring a local platform up and wait until every component is redundant; a failure leaves only the logs."""
     check_system()
     began = time.monotonic()
-    machine = capacity.at_its_speed(capacity.here())
+    machine = capacity.scaled_to_speed(capacity.this_machine())
     parts = capacity.fitting("local", machine, runs_program(load_values(overrides)))
     values = load_values((json.dumps(parts), *overrides))
     if why := capacity.too_small(machine, values):
         raise PlatformError(why)
-    progress(capacity.said("local", machine, values))
+    progress(capacity.summary("local", machine, values))
     target = local.up(name, values, network, progress)
     try:
         for component in ALL:
@@ -110,4 +110,4 @@ def _until_redundant(target: Target, component: str) -> None:
         instance = target.instances(component)[-1]
         tail = "\n".join(target.log(instance).splitlines()[-15:])
         message = f"{component} did not become redundant within {REDUNDANT_WITHIN:g} s: {why}"
-        raise local.NotComeUp(message, instance.name, tail) from None
+        raise local.StartFailed(message, instance.name, tail) from None

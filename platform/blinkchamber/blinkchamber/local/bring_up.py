@@ -53,7 +53,7 @@ COMES_UP_WITHIN = 90.0
 """Seconds for a component to become healthy: over twice the 40 s that are promised for the whole platform."""
 
 
-class NotComeUp(PlatformError):
+class StartFailed(PlatformError):
     """An instance did not become healthy; carries its name and the last lines of its log."""
 
     def __init__(self, message: str, instance: str, log: str) -> None:
@@ -73,7 +73,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
     namespaces = preflight.check(network_kind, name, values)
-    zitadel_binary, vault_binary = zitadel.program(values, namespaces, progress), vault_program.chosen(values, progress)
+    zitadel_binary, vault_binary = zitadel.program(values, namespaces, progress), vault_program.choose(values, progress)
     values = laid_over(values, {"vault": {"product": "vault" if vault_binary else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)
@@ -122,9 +122,9 @@ def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStac
                 f"platform {name!r} already exists: use it, remove it with `chaosblink down --name {name}`, "
                 "or choose another --name"
             )
-        if namespaces and network.stands(name):
+        if namespaces and network.has_namespaces(name):
             raise PlatformError(f"platform {name!r} exists here with another CHAOSBLINK_STATE: choose another --name")
-        if namespaces and (taken := network.taken(Layout(name, values, "", namespaces))):
+        if namespaces and (taken := network.existing_namespaces(Layout(name, values, "", namespaces))):
             raise PlatformError(f"the network namespace {taken[0]} exists, and is not ours: choose another --name")
         layout = Layout(name, values, _free_prefix(root, namespaces), namespaces)
         state.mkdir(mode=0o755)
@@ -146,7 +146,7 @@ def _free_prefix(root: Path, namespaces: bool) -> str:
     begin = zlib.crc32(os.fsencode(root)) % 256
     loopback = (f"127.18.{(begin + number) % 256}" for number in range(256))
     for prefix in network.prefixes() if namespaces else loopback:
-        if prefix not in taken and not network.busy(prefix) and (not namespaces or network.claim(prefix)):
+        if prefix not in taken and not network.is_in_use(prefix) and (not namespaces or network.claim(prefix)):
             return prefix
     if namespaces:
         raise PlatformError(
@@ -233,7 +233,7 @@ def _chown_tree(home: Path, user: str) -> None:
 
 
 def _start(target: LocalTarget, progress: Progress) -> None:
-    """Start the components in the order of their dependencies; NotComeUp with the log of one that stays unhealthy."""
+    """Start the components in the order of their dependencies; StartFailed with the log of one that stays unhealthy."""
     started: set[str] = set()
 
     def start(*names: str) -> None:
@@ -280,7 +280,7 @@ def _until_healthy(target: LocalTarget, instance: Instance) -> None:
         until(healthy, COMES_UP_WITHIN, f"{instance.name} is healthy", every=0.3)
     except Timeout as timeout:
         message = f"{instance.name} did not come up: {timeout}"
-        raise NotComeUp(message, instance.name, target.log(instance) or "(no log)") from None
+        raise StartFailed(message, instance.name, target.log(instance) or "(no log)") from None
 
 
 def set_up_vault(target: LocalTarget) -> None:
@@ -293,7 +293,7 @@ def set_up_vault(target: LocalTarget) -> None:
     with log.open("w") as output:
         done = subprocess.run([script], env=variables, stdout=output, stderr=subprocess.STDOUT, check=False)
     if done.returncode:
-        raise NotComeUp("vault set-up failed", "vault-setup", log.read_text(errors="replace"))
+        raise StartFailed("vault set-up failed", "vault-setup", log.read_text(errors="replace"))
     for instance in target.instances("identity"):
         its_secrets = target.state / "instances" / instance.name / "secrets"
         for name in ("role-id", "secret-id"):

@@ -92,7 +92,7 @@ def hosts(layout: Layout, instance: Instance) -> str:
     return "127.0.0.1 localhost\n" + "".join(f"{edge.address} {EDGE_HOST} {REDIS_HOST}\n" for edge in edges)
 
 
-def becoming(layout: Layout, instance: Instance) -> list[str]:
+def as_user(layout: Layout, instance: Instance) -> list[str]:
     """Return the prefix that runs a server of `servers` as its user; other start scripts switch by themselves."""
     user = run_as(instance)
     if not user or not layout.entry(instance.component):

@@ -11,15 +11,16 @@ from dataclasses import dataclass
 from typing import Any
 
 from blinkchamber import components
-from blinkchamber.chart.chart_names import EDGE_HOST, IDENTITY_HOST, REDIS_HOST
+from blinkchamber.chart.chart_names import EDGE_HOST, REDIS_HOST
 from blinkchamber.chart.chart_values import cheap, complete, overridden
+from blinkchamber.components import identity
 from blinkchamber.components.deployed import Group
 from blinkchamber.local import unpacked
 from chaosblink.components import Server
 from chaosblink.instances import Instance, PlatformError
 
-SECURED = {
-    "identity": (IDENTITY_HOST,),
+TLS_NAMES = {
+    "identity": (identity.HOST,),
     "postgresql": (),
     "pgpool": (EDGE_HOST,),
     "redis": (REDIS_HOST,),
@@ -28,22 +29,22 @@ SECURED = {
 }
 """Servers that speak TLS if `tls.everywhere` is set, and their names for clients that use the edge."""
 COMPONENTS = tuple(components.ALL)
-FREE = 200
+FIRST_FREE_OCTET = 200
 """Lowest last octet of the addresses for servers whose module names none."""
-NEEDED = ("zitadel", "vault", "vault.setup", "edge")
+REQUIRED_PARTS = ("zitadel", "vault", "vault.setup", "edge")
 """Parts that a local platform needs; only a cluster can get them elsewhere (`enabled: false`)."""
 
 
 def load_values(overrides: tuple[str, ...] = ()) -> dict[str, Any]:
     """Return a local platform's values with overrides (see `chart_values.overridden`); PlatformError if invalid."""
     values = complete(overridden(cheap(), overrides))
-    for part in NEEDED:
-        if not value(values, f"{part}.enabled"):
+    for part in REQUIRED_PARTS:
+        if not value_at(values, f"{part}.enabled"):
             raise PlatformError(f"{part}.enabled=false: a local platform needs it; only a cluster can have another one")
     return values
 
 
-def value(values: dict[str, Any], dotted: str) -> Any:
+def value_at(values: dict[str, Any], dotted: str) -> Any:
     """Return the value at a dotted key; PlatformError when there is none."""
     node: Any = values
     for key in dotted.split("."):
@@ -56,9 +57,9 @@ def value(values: dict[str, Any], dotted: str) -> Any:
 def _count(values: dict[str, Any], dotted: str) -> int:
     """Return how many instances the values ask for, or the default if a stored platform has no valid number."""
     try:
-        return int(value(values, dotted))
+        return int(value_at(values, dotted))
     except (PlatformError, TypeError, ValueError):
-        return int(value(load_values(), dotted))
+        return int(value_at(load_values(), dotted))
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +79,7 @@ class Layout:
 
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or one component's, in order of name."""
-        instances, next_free = [], FREE
+        instances, next_free = [], FIRST_FREE_OCTET
         for server in components.ALL.values():
             for group in server.groups:
                 size = self._size(server, group)
@@ -120,7 +121,7 @@ class Layout:
         the others of its optional part are left out too.
         """
         with_packages = [name for name in components.ALL if unpacked.packages(name)]
-        impossible = [name for name in with_packages if not (self.namespaces and unpacked.fit(name))]
+        impossible = [name for name in with_packages if not (self.namespaces and unpacked.supports_this_debian(name))]
         parts = {self._switched_on(name).get("part") for name in impossible}
         return [name for name in with_packages if self._switched_on(name).get("part") in parts]
 
@@ -137,23 +138,23 @@ class Layout:
     def settings(self, instance: Instance) -> dict[str, Any]:
         """Return the variables that the values give the instance's start script."""
         key = group_of(instance).env
-        return dict(value(self.values, key) if key else self.entry(instance.component).get("env", {}))
+        return dict(value_at(self.values, key) if key else self.entry(instance.component).get("env", {}))
 
     def secrets(self, instance: Instance) -> tuple[str, ...]:
         """Return the names of the files that the instance's start script finds in $SECRETS."""
         group = group_of(instance)
-        databases = value(self.values, group.databases) if group.databases else ()
+        databases = value_at(self.values, group.databases) if group.databases else ()
         passwords = (f"{name}-password" for name in databases)
         return (*group.secrets, *passwords, *self.entry(instance.component).get("secrets", ()))
 
     def host_names(self, component: str) -> tuple[str, ...]:
         """Return the names in a component's certificate; none where it speaks no TLS."""
-        own = (component, *SECURED[component]) if self.speaks_tls_everywhere and component in SECURED else ()
+        own = (component, *TLS_NAMES[component]) if self.speaks_tls_everywhere and component in TLS_NAMES else ()
         return (*components.ALL[component].certificate, *self.entry(component).get("hosts", ()), *own)
 
     def addresses(self, instance: Instance) -> list[str]:
         """Return the addresses in an instance's certificate, with the edge's if clients connect through it."""
-        return [instance.address, *(edge.address for edge in self.edges if SECURED.get(instance.component))]
+        return [instance.address, *(edge.address for edge in self.edges if TLS_NAMES.get(instance.component))]
 
     @property
     def speaks_tls_everywhere(self) -> bool:

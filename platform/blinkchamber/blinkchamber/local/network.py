@@ -75,7 +75,7 @@ def trial(script: str) -> str:
     return "" if done.returncode == 0 else next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
 
 
-def busy(prefix: str) -> bool:
+def is_in_use(prefix: str) -> bool:
     """Return whether a platform's /24 is in use: a route of the host leads there, or a server listens there."""
     if prefix.startswith("127."):
         addresses = [socket.laddr.ip for socket in psutil.net_connections("tcp") if socket.laddr]
@@ -97,7 +97,7 @@ def prefixes() -> Iterator[str]:
 def next_host() -> str:
     """Return the host's own address in the network of the next platform."""
     with contextlib.suppress(OSError, PlatformError):  # without `ip` there is none yet
-        return next((f"{prefix}.254" for prefix in prefixes() if not busy(prefix)), FIRST_HOST)
+        return next((f"{prefix}.254" for prefix in prefixes() if not is_in_use(prefix)), FIRST_HOST)
     return FIRST_HOST
 
 
@@ -184,7 +184,7 @@ def name_is_reused(layout: Layout) -> bool:
     return layout.name in _interfaces_of_other_platforms(layout).values()
 
 
-def taken(layout: Layout) -> list[str]:
+def existing_namespaces(layout: Layout) -> list[str]:
     """Return the namespaces that exist with the names of a platform's instances."""
     return [instance.node for instance in layout.instances() if inode(instance.node)]
 
@@ -194,7 +194,7 @@ def bridge_namespace(layout: Layout) -> str:
     return f"{layout.name}-fabric"
 
 
-def stands(name: str) -> bool:
+def has_namespaces(name: str) -> bool:
     """Return whether a platform of this name has namespaces on this machine, wherever its state is."""
     return inode(f"{name}-fabric") != 0
 

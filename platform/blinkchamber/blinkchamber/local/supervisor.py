@@ -17,7 +17,7 @@ import jinja2
 import psutil
 from supervisor.xmlrpc import Faults, SupervisorTransport
 
-from blinkchamber.local.environment import becoming, enter, environment
+from blinkchamber.local.environment import as_user, enter, environment
 from blinkchamber.local.layout import Layout
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.system.environment import minimal
@@ -37,7 +37,7 @@ def configure(layout: Layout, state: Path) -> None:
     (state / "programs").mkdir()
     for instance in layout.instances():
         variables = [f"{name}={text}" for name, text in environment(layout, state, instance).items()]
-        prefix = [*enter(layout, state, instance), *own_ipc, *becoming(layout, instance)]
+        prefix = [*enter(layout, state, instance), *own_ipc, *as_user(layout, instance)]
         words = [*variables, *_nice_prefix(layout, instance), *prefix, f"{state}/files/{instance.component}/start.sh"]
         program = state / "programs" / instance.name
         program.write_text(f'#!/bin/sh\necho $$ >"$0.pid"\nexec env -i {shlex.join(words)}\n')

@@ -38,7 +38,7 @@ def packages(component: str) -> tuple[str, ...]:
 
 
 @cache
-def fit(component: str) -> bool:
+def supports_this_debian(component: str) -> bool:
     """Return whether its start script supports this Debian release; a line `# Debian: 12` excludes all others."""
     release = Path("/etc/debian_version")
     written_for = _header_words("Debian", component)

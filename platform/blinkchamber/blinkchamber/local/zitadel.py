@@ -26,7 +26,7 @@ def program(values: dict[str, Any], namespaces: bool, progress: Callable[[str], 
             "ZITADEL listens on every address, so its nodes need network namespaces: run as root without "
             "`--network loopback`, or leave out zitadel.program"
         )
-    return zitadel_program.chosen(values, progress)
+    return zitadel_program.choose(values, progress)
 
 
 def set_up(target: LocalTarget) -> None:
@@ -38,14 +38,14 @@ def set_up(target: LocalTarget) -> None:
         raise PlatformError("ZITADEL wrote no administrator's token: remove ZITADEL_FIRSTINSTANCE_* from zitadel.env")
     write_private(secrets / "zitadel-admin-token", tokens[0].read_bytes())
     tokens[0].unlink()
-    order = zitadel_clients.order(target.settings, target.secret, target.secret("zitadel-admin-token"))
+    order = zitadel_clients.request_fields(target.settings, target.secret, target.secret("zitadel-admin-token"))
     order |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
     command = [sys.executable, "-m", zitadel_clients.MODULE]
     done = subprocess.run(command, input=json.dumps(order), env=minimal(), capture_output=True, text=True, check=False)
     if done.returncode:
         last_line = done.stderr.strip().rpartition("\n")[2]
         raise PlatformError(f"ZITADEL's set-up failed: {last_line}")
-    for name, text in zitadel_clients.files(json.loads(done.stdout)).items():
+    for name, text in zitadel_clients.secret_files(json.loads(done.stdout)).items():
         write_private(secrets / name, text.encode())
         _hand_out(target, name, text)
 

@@ -39,7 +39,7 @@ Progress = Callable[[str], None]
 
 
 @dataclass
-class Kind:
+class KindCluster:
     """A kind cluster that has the suite's image."""
 
     name: str
@@ -84,13 +84,13 @@ def fetch_helm() -> None:
 
 
 @contextmanager
-def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progress) -> Iterator[Kind]:
+def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progress) -> Iterator[KindCluster]:
     """Create a cluster with so many nodes in all, and remove it however the block ends, unless `keep`.
 
     Its name is random, so that no other cluster can be removed by mistake.
     """
     name = f"{prefix}-{secrets.token_hex(3)}"
-    cluster = Kind(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
+    cluster = KindCluster(name, state_of(f"{KIND_PREFIX}{name}"), is_new=True)
     cluster.folder.mkdir(mode=0o700, parents=True)
     size = ["--one-node"] if nodes == 1 else ["--nodes", str(nodes)]
     with _selected(cluster):
@@ -106,24 +106,24 @@ def created(prefix: str, nodes: int, images: Images, keep: bool, progress: Progr
 
 
 @contextmanager
-def existing(name: str, images: Images) -> Iterator[Kind]:
+def existing(name: str, images: Images) -> Iterator[KindCluster]:
     """Use a kind cluster of the user's kubeconfig, and leave it there."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-kind-") as folder:
-        cluster = Kind(name, Path(folder), is_new=False)
+        cluster = KindCluster(name, Path(folder), is_new=False)
         write_private(cluster.kubeconfig, cluster.kubectl("config", "view", "--minify", "--flatten").encode())
         with _selected(cluster):
             _add_suite(cluster, images)
             yield cluster
 
 
-def _add_suite(cluster: Kind, images: Images) -> None:
+def _add_suite(cluster: KindCluster, images: Images) -> None:
     """Load the images into the nodes, and reserve the control plane for the suite unless another node is."""
     cluster.suite_image = images.hand_over(cluster.name)
     if not any(map(set_aside, cluster.api.ask("list nodes", f"{CORE}/nodes")["items"])):
         cluster.kubectl("label", "--overwrite", "node", f"{cluster.name}-control-plane", f"{names.SUITE_NODE}=true")
 
 
-def _remove_or_keep(cluster: Kind, keep: bool, progress: Progress) -> None:
+def _remove_or_keep(cluster: KindCluster, keep: bool, progress: Progress) -> None:
     removal = f"chaosblink down --target kind --name {cluster.name}"
     was_up = cluster.kubeconfig.exists()
     if keep and was_up:
@@ -140,7 +140,7 @@ def _remove_or_keep(cluster: Kind, keep: bool, progress: Progress) -> None:
 
 
 @contextmanager
-def _selected(cluster: Kind) -> Iterator[None]:
+def _selected(cluster: KindCluster) -> Iterator[None]:
     """Point this process and its children at the cluster. The client library has read KUBECONFIG at its import."""
     chosen = {"KUBECONFIG": str(cluster.kubeconfig), CONTEXT: cluster.context, TARGET: "kubernetes"}
     usual, kube_config.KUBE_CONFIG_DEFAULT_LOCATION = kube_config.KUBE_CONFIG_DEFAULT_LOCATION, str(cluster.kubeconfig)

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from blinkchamber.own_chart.cluster import Kind
-from blinkchamber.own_chart.planning import Plan, Progress
+from blinkchamber.own_chart.cluster import KindCluster
+from blinkchamber.own_chart.planning import InstallPlan, Progress
 from chaosblink.cli.options import BAD_INPUT
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.experiments import experiment, file_choice, resolver, single_points
@@ -31,7 +31,7 @@ STARTS = 3
 """Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
 
 
-def check_choice(options: Options, plan: Plan, corrections: Json) -> None:
+def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None:
     """Raise PlatformError for a choice of experiments that no installation of this chart can satisfy."""
     experiment.check_values(options)
     experiment.storm_length(options)
@@ -60,7 +60,7 @@ def _names_servers(name: str, products: set[str], corrections: Json) -> bool:
     return bool(fault and (is_node or subject in keys or subject.startswith(f"{single_points.ONE}-")))
 
 
-def allow(cluster: Kind, file: Path, every_fault: bool = False) -> None:
+def allow(cluster: KindCluster, file: Path, every_fault: bool = False) -> None:
     """Allow chaos on a file's servers. Every node gets an agent, because a deleted pod may come back on any."""
     extra_rights = tuple(sorted(set(traits.rights().values()))) if every_fault else ()
     objects = described_rights.needed(cluster.api, platform_file.read(file), cluster.suite_image, "", extra_rights)
@@ -69,7 +69,7 @@ def allow(cluster: Kind, file: Path, every_fault: bool = False) -> None:
 
 
 def run(
-    cluster: Kind,
+    cluster: KindCluster,
     file: Path,
     options: Options,
     progress: Progress,

@@ -42,7 +42,7 @@ def conformance(name: str, file: Path) -> Readiness:
 
 
 @dataclass(frozen=True)
-class Findings:
+class ReportAdditions:
     """What a run's folder gets besides the results of its faults."""
 
     chart: identity.ChartIdentity

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from blinkchamber.chart.chart_names import kind_cache
 from blinkchamber.lifecycle import cluster_life
-from blinkchamber.own_chart.planning import Plan
+from blinkchamber.own_chart.planning import InstallPlan
 from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Release
 from chaosblink.instances import PlatformError
@@ -34,7 +34,7 @@ class Images:
     """The user's images and archives."""
 
     @classmethod
-    def of(cls, plan: Plan) -> Images:
+    def of(cls, plan: InstallPlan) -> Images:
         """Return what the plan needs; PlatformError if one of the user's images is missing or would not be used."""
         prerequisites = Release([one for found in plan.manifests.values() for one in found])
         containers = [

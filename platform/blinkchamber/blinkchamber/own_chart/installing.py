@@ -1,7 +1,7 @@
 """Installs a user's chart for `chaosblink run --chart`, and waits until all its pods are ready.
 
 The user's manifests and --before-install command come first. While Helm runs, `_advance` is called repeatedly: it
-unseals Vault, replaces pods that missed Vault's injector, and lets the `Watch` give up on a stuck installation.
+unseals Vault, replaces pods that missed Vault's injector, and gives up if the installation is stuck (watching.py).
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING
 from blinkchamber import helm
 from blinkchamber.cluster.children import run_to_end
 from blinkchamber.own_chart import nodes
-from blinkchamber.own_chart.cluster import Kind, with_tools
-from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
-from blinkchamber.own_chart.planning import DEFINITION, Plan
-from blinkchamber.own_chart.watching import Progress, Watch
+from blinkchamber.own_chart.cluster import KindCluster, with_tools
+from blinkchamber.own_chart.obstacles import Awaited, Snapshot, WaitReason
+from blinkchamber.own_chart.planning import DEFINITION, InstallPlan
+from blinkchamber.own_chart.watching import InstallationWatch, Progress
 from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
 from chaosblink.conformance.charts.renderer import program
 from chaosblink.instances import PlatformError
@@ -52,10 +52,10 @@ _NETWORKING = "/apis/networking.k8s.io/v1"
 class Installation:
     """One chart in one cluster."""
 
-    def __init__(self, kind: Kind, plan: Plan, progress: Progress) -> None:
+    def __init__(self, kind: KindCluster, plan: InstallPlan, progress: Progress) -> None:
         self.kind, self.plan, self._progress = kind, plan, progress
         self._namespaces = sorted({plan.namespace, *plan.release.namespaces})
-        self.watch = Watch(kind.api, None if kind.is_new else self._namespaces, progress)
+        self.watch = InstallationWatch(kind.api, None if kind.is_new else self._namespaces, progress)
         self.notes: list[str] = []
         """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
         self.platform_file = ""
@@ -87,7 +87,9 @@ class Installation:
         self.watch.moved()
         try:
             arguments = [f"--timeout={LONGEST_S}s", *self.plan.renderer.installation()]
-            self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, Awaited("Helm", Why.STARTING)))
+            self._helm(
+                "install", *arguments, meanwhile=lambda: self._advance(set_up, Awaited("Helm", WaitReason.STARTING))
+            )
         except helm.HelmError as error:
             troubles = [one for one in self.watch.snapshot().awaited() if one.why.is_trouble]
             raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
@@ -180,7 +182,9 @@ class Installation:
                 seen, [*also, *vault, *self._replace_uninjected(seen), *self._awaited_from_operators(seen)]
             )
         except Away as error:
-            return self.watch.is_done(Snapshot([], [], [], []), [Awaited("the cluster", Why.STARTING, str(error))])
+            return self.watch.is_done(
+                Snapshot([], [], [], []), [Awaited("the cluster", WaitReason.STARTING, str(error))]
+            )
 
     def _open_vault(self, set_up: SetUp) -> Iterator[Awaited]:
         """Take the next step to unseal Vault, run --after-vault once it is open, and yield what is still awaited."""
@@ -193,7 +197,7 @@ class Installation:
             self._vault_was_open = True
             self.watch.moved()
         if set_up.waits_for or (command and not self._vault_was_open):
-            yield Awaited("Vault", Why.STARTING, set_up.waits_for or "none was found for --after-vault")
+            yield Awaited("Vault", WaitReason.STARTING, set_up.waits_for or "none was found for --after-vault")
 
     def _replace_uninjected(self, seen: Snapshot) -> Iterator[Awaited]:
         """Replace the pods that lack Vault's agent because they were made before its injector was ready."""
@@ -206,7 +210,7 @@ class Installation:
                     changes.delete_pod(self.kind.api, metadata["namespace"], metadata["name"], metadata["uid"], 1)
                 self.note("Pods that were made before Vault's injector was ready had no secrets, and were replaced.")
                 self.watch.moved()
-                yield Awaited(metadata["name"], Why.STARTING, "it is being replaced")
+                yield Awaited(metadata["name"], WaitReason.STARTING, "it is being replaced")
 
     def _awaited_from_operators(self, seen: Snapshot) -> Iterator[Awaited]:
         """Yield the workloads for which an operator has not yet made all pods."""
@@ -215,12 +219,16 @@ class Installation:
             existing = [pod for pod in seen.pods if labels <= texts_at(pod, "metadata", "labels").items()]
             if len(existing) < workload.replicas:
                 yield Awaited(
-                    str(workload), Why.STARTING, f"its operator has made {len(existing)} of {workload.replicas} pods"
+                    str(workload),
+                    WaitReason.STARTING,
+                    f"its operator has made {len(existing)} of {workload.replicas} pods",
                 )
 
 
 @contextmanager
-def installation(kind: Kind, plan: Plan, progress: Progress, keep: bool = False) -> Iterator[Installation]:
+def installation(
+    kind: KindCluster, plan: InstallPlan, progress: Progress, keep: bool = False
+) -> Iterator[Installation]:
     """Yield a chart that is still to be installed. If the block fails, save the logs before anything is removed.
 
     With `keep`, the chart stays in the cluster.

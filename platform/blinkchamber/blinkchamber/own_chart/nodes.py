@@ -39,7 +39,7 @@ _CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 _SMALLER = "lower the requests or the replicas in a further values file"
 
 
-class Size(NamedTuple):
+class Resources(NamedTuple):
     """An amount of CPU and memory."""
 
     cores: float
@@ -48,23 +48,23 @@ class Size(NamedTuple):
     def __str__(self) -> str:
         return f"{round(self.cores, 2):g} cores and {round(self.gib, 1):g} GiB"
 
-    def less(self, other: Size) -> Size:
-        return Size(self.cores - other.cores, self.gib - other.gib)
+    def less(self, other: Resources) -> Resources:
+        return Resources(self.cores - other.cores, self.gib - other.gib)
 
-    def holds(self, other: Size) -> bool:
+    def holds(self, other: Resources) -> bool:
         return min(self.less(other)) >= 0
 
 
-_ON_CONTROL_PLANE, _ON_WORKER = Size(0.6, 0.5), Size(0.4, 0.5)
+_ON_CONTROL_PLANE, _ON_WORKER = Resources(0.6, 0.5), Resources(0.4, 0.5)
 """Upper limits for what Kubernetes' own pods and our agent request on a node."""
 
 
-def machine() -> Size:
+def machine() -> Resources:
     """Return what each of kind's nodes offers: the whole machine, although they share it."""
-    return Size(psutil.cpu_count() or 1, psutil.virtual_memory().total / 2**30)
+    return Resources(psutil.cpu_count() or 1, psutil.virtual_memory().total / 2**30)
 
 
-def needed(release: Release, node: Size) -> int:
+def needed(release: Release, node: Resources) -> int:
     """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
     for workload in (one for one in release.workloads if one.replicas):
         free, asked = node.less(_ON_WORKER), _requested(workload)
@@ -80,10 +80,10 @@ def needed(release: Release, node: Size) -> int:
     raise PlatformError(f"the pods of {left} do not all fit on {MOST} nodes with {node} each: {_SMALLER}")
 
 
-def overbooked(release: Release, available: Size) -> Iterator[str]:
+def overbooked(release: Release, available: Resources) -> Iterator[str]:
     """Yield a sentence if the pods together request more than the machine has."""
     every = [(_requested(workload), workload.replicas) for workload in _long_running(release)]
-    total = Size(sum(one.cores * count for one, count in every), sum(one.gib * count for one, count in every))
+    total = Resources(sum(one.cores * count for one, count in every), sum(one.gib * count for one, count in every))
     if not available.holds(total):
         yield f"The chart's pods request {total}, but kind's nodes share {available}, so times may be longer."
 
@@ -92,7 +92,7 @@ def _long_running(release: Release) -> list[Workload]:
     return [one for one in release.workloads if not one.is_job and one.object.kind != "DaemonSet"]
 
 
-def _requested(workload: Workload) -> Size:
+def _requested(workload: Workload) -> Resources:
     """Return what the scheduler reserves for one pod. A limit without a request counts as one."""
 
     def amount(resources: dict[str, Any], key: str) -> float:
@@ -109,10 +109,10 @@ def _requested(workload: Workload) -> Size:
             [own, *(amount(mapping_at(container.spec, "resources"), key) for container in workload.init_containers)]
         )
 
-    return Size(total("cpu"), total("memory") / 2**30)
+    return Resources(total("cpu"), total("memory") / 2**30)
 
 
-def _first_unschedulable(servers: list[Workload], free: list[Size]) -> Workload | None:
+def _first_unschedulable(servers: list[Workload], free: list[Resources]) -> Workload | None:
     """Put each pod on the emptiest node that admits it, as the scheduler does. Return the first that finds none."""
     placed: list[list[Workload]] = [[] for _ in free]
     for workload in servers:

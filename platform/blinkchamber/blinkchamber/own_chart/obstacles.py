@@ -21,7 +21,7 @@ _CRASH_LOOP_RESTARTS = 2
 """The number of restarts from which a container that is not ready counts as crashing."""
 
 
-class Why(Enum):
+class WaitReason(Enum):
     """The reasons for waiting. Those from FAILED on are troubles, in the order in which they cause each other."""
 
     PULLING = auto()
@@ -38,7 +38,7 @@ class Why(Enum):
 
     @property
     def is_trouble(self) -> bool:
-        return self.value >= Why.FAILED.value
+        return self.value >= WaitReason.FAILED.value
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Awaited:
     """A pod or a workload that is not ready."""
 
     name: str
-    why: Why
+    why: WaitReason
     detail: str = ""
     container: tuple[str, str, str] | None = None
     """The namespace, pod and container whose log says more."""
@@ -121,13 +121,13 @@ class Snapshot:
         if not _condition(pod, "PodReadyToStartContainers"):
             failed_mount = self._warning("FailedMount", pod)
             if "not found" in failed_mount:
-                return Awaited(name, Why.LACKS, failed_mount)
+                return Awaited(name, WaitReason.LACKS, failed_mount)
         running = [container for container in containers if "running" in container["state"] and not container["ready"]]
         if not running:
-            why = Why.PULLING if text_at(pod, "status", "phase") == "Pending" else Why.STARTING
+            why = WaitReason.PULLING if text_at(pod, "status", "phase") == "Pending" else WaitReason.STARTING
             return Awaited(name, why, self._warning("FailedCreatePodSandBox", pod))
         detail = f"{running[0]['name']} runs, but is not ready. {self._warning('Unhealthy', pod)}"
-        return Awaited(name, Why.STARTING, detail, _log_source(pod, running[0]))
+        return Awaited(name, WaitReason.STARTING, detail, _log_source(pod, running[0]))
 
     def _of_workloads(self) -> Iterator[Awaited]:
         for workload in self.workloads:
@@ -141,11 +141,11 @@ class Snapshot:
                 "FailedCreate", workload
             )
             if refused and not existing_pods:
-                yield Awaited(_name(workload), Why.REFUSED, f"it gets no pod: {refused}")
+                yield Awaited(_name(workload), WaitReason.REFUSED, f"it gets no pod: {refused}")
             elif existing_pods < wanted or not any(
                 _name(pod).startswith(_name(workload)) and not ready(pod) for pod in self.pods
             ):
-                yield Awaited(_name(workload), Why.STARTING, f"{ready_pods} of {wanted} pods are ready")
+                yield Awaited(_name(workload), WaitReason.STARTING, f"{ready_pods} of {wanted} pods are ready")
 
     def _of_jobs(self) -> Iterator[Awaited]:
         for job in self.jobs:
@@ -161,12 +161,12 @@ class Snapshot:
             troubles = [one for one in map(self._of_pod, its_pods) if one and one.why.is_trouble]
             if failed := _condition(job, "Failed"):
                 log = troubles[0].container if troubles else None
-                yield Awaited(name, Why.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
+                yield Awaited(name, WaitReason.FAILED, f"it has failed: {text_at(failed, 'message')}", log)
             elif troubles:
-                why = Why.JOB_RETRIES if troubles[0].why is Why.CRASHES else troubles[0].why
+                why = WaitReason.JOB_RETRIES if troubles[0].why is WaitReason.CRASHES else troubles[0].why
                 yield Awaited(name, why, troubles[0].detail, troubles[0].container)
             elif not its_pods and (refused := self._warning("FailedCreate", job)):
-                yield Awaited(name, Why.REFUSED, f"it gets no pod: {refused}")
+                yield Awaited(name, WaitReason.REFUSED, f"it gets no pod: {refused}")
             else:
                 running = [
                     _log_source(pod, container)
@@ -175,7 +175,10 @@ class Snapshot:
                     if "running" in container["state"]
                 ]
                 yield Awaited(
-                    name, Why.WORKING if running else Why.PULLING, "it has not ended", next(iter(running), None)
+                    name,
+                    WaitReason.WORKING if running else WaitReason.PULLING,
+                    "it has not ended",
+                    next(iter(running), None),
                 )
 
 
@@ -184,7 +187,11 @@ def _of_unscheduled(pod: Json) -> Awaited:
         text_at(one, "message") for one in mappings_at(pod, "status", "conditions") if one["type"] == "PodScheduled"
     ]
     why = "".join(messages).partition(" preemption:")[0]
-    return Awaited(_name(pod), Why.NO_NODE, f"no node takes it: {why}") if why else Awaited(_name(pod), Why.STARTING)
+    return (
+        Awaited(_name(pod), WaitReason.NO_NODE, f"no node takes it: {why}")
+        if why
+        else Awaited(_name(pod), WaitReason.STARTING)
+    )
 
 
 def _of_container(pod: Json, container: Json) -> Awaited | None:
@@ -196,17 +203,17 @@ def _of_container(pod: Json, container: Json) -> Awaited | None:
     )
     reason, message = text_at(waiting, "reason"), text_at(waiting, "message")
     if reason in _NO_IMAGE:
-        why = Why.NO_IMAGE if _NEVER_PULLED.search(f"{reason} {message}") else Why.PULL_FAILS
+        why = WaitReason.NO_IMAGE if _NEVER_PULLED.search(f"{reason} {message}") else WaitReason.PULL_FAILS
         return Awaited(name, why, f"the image {container['image']} cannot be pulled: {message}")
     if reason in ("CreateContainerConfigError", "CreateContainerError"):
-        return Awaited(name, Why.LACKS, message)
+        return Awaited(name, WaitReason.LACKS, message)
     ended = terminated or mapping_at(container, "lastState", "terminated")
     is_final = text_at(pod, "status", "phase") == "Failed" and terminated.get("exitCode")
     if container["ready"] or not ended or not (is_final or container["restartCount"] >= _CRASH_LOOP_RESTARTS):
         return None
     cause = "is out of memory" if ended.get("reason") == "OOMKilled" else f"ends with exit code {ended['exitCode']}"
     start_error = text_at(ended, "message") if ended.get("reason") == "StartError" else ""
-    why = Why.FAILED if is_final and not _owner_kind(pod) else Why.CRASHES
+    why = WaitReason.FAILED if is_final and not _owner_kind(pod) else WaitReason.CRASHES
     started = container["restartCount"] + 1
     failed = started - ("running" in container["state"])
     return Awaited(

@@ -1,7 +1,7 @@
 """The first step of `chaosblink run --chart`: renders the user's chart, and refuses one that cannot start.
 
-The user's options form a `Request`. `planned` applies the conformance rules for charts to the rendered objects, and
-returns a `Plan`. No cluster exists yet, so a mistake costs only seconds.
+`planned` applies the conformance rules for charts to the rendered objects, and turns the user's request into a plan.
+No cluster exists yet, so a mistake costs only seconds.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _ZITADEL_RELEASE = re.compile(r"(?:^|/)zitadel:v?(([2-4])\.(\d+)\.\d+)")
 
 
 @dataclass(frozen=True)
-class Request:
+class InstallRequest:
     """A chart with its prerequisites, as the user has named them."""
 
     chart: Chart
@@ -53,10 +53,10 @@ class Request:
 
 
 @dataclass(frozen=True)
-class Plan:
+class InstallPlan:
     """A request in which the reading has found no obstacle."""
 
-    request: Request
+    request: InstallRequest
     renderer: Renderer
     release: ChartRelease
     manifests: dict[Path, list[Object]]
@@ -74,7 +74,7 @@ class Plan:
 
 
 @contextmanager
-def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterator[Plan]:
+def planned(request: InstallRequest, off: dict[str, str], progress: Progress) -> Iterator[InstallPlan]:
     """Yield the plan, or raise PlatformError. `off` maps rules to the reasons for turning them off."""
     _check_namespace_and_folder(request.chart)
     manifests = {path.absolute(): _manifests(path) for path in request.manifests}
@@ -95,10 +95,10 @@ def planned(request: Request, off: dict[str, str], progress: Progress) -> Iterat
             progress(f"warning: {line}")
         if read.expected and not (manifests or request.has_command):
             progress(f"expected from outside the chart: {'; '.join(read.expected)}")
-        yield Plan(request, renderer, release, manifests, findings)
+        yield InstallPlan(request, renderer, release, manifests, findings)
 
 
-def check_zitadel(plan: Plan, corrections: Json) -> None:
+def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
     """Refuse a ZITADEL that is too old for our set-up, unless the user supplies its account or leaves it out.
 
     Only a tag of ZITADEL's releases counts: any other may be that of the user's own build.
@@ -139,7 +139,7 @@ def _manifests(path: Path) -> list[Object]:
     return objects.read(str(path.absolute()))
 
 
-def _refuse_obstacles(read: ChartReading, request: Request) -> None:
+def _refuse_obstacles(read: ChartReading, request: InstallRequest) -> None:
     certain = [one for one in read.obstacles if not (request.has_command and one.rule in _A_COMMAND_MAY_CURE)]
     if not certain:
         return

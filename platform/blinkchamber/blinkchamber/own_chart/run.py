@@ -19,7 +19,7 @@ import click
 from blinkchamber.own_chart import cluster, faults, findings, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
-from blinkchamber.own_chart.planning import Plan, Progress, Request, check_zitadel, planned
+from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, check_zitadel, planned
 from blinkchamber.own_chart.set_up import SetUp, as_text, read_corrections
 from chaosblink.conformance.charts import identity, reading
 from chaosblink.experiments.options import Options
@@ -40,7 +40,7 @@ from chaosblink.system.state import write_private
 
 
 def run(
-    request: Request, options: Options, earlier: Earlier, keep: bool, progress: Progress, existing: str = ""
+    request: InstallRequest, options: Options, earlier: Earlier, keep: bool, progress: Progress, existing: str = ""
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing` names a kind cluster to use."""
     options = options.settled()
@@ -91,7 +91,7 @@ def _corrections(file: Path | None) -> Json:
     return corrections
 
 
-def _with_namespaces(corrections: Json, plan: Plan) -> Json:
+def _with_namespaces(corrections: Json, plan: InstallPlan) -> Json:
     """Add the namespace of each kind of server that the chart puts outside the release's."""
     completed = dict(corrections)
     for container in plan.release.servers:
@@ -131,7 +131,7 @@ def _test(
     checked_live = {one.rule for one in readiness.results if one.status != OFF}
     warnings = [*installed.notes, *(line for rule, line in installed.plan.findings.items() if rule not in checked_live)]
     repeat_with = shlex.join(_repeating_options(installed.plan.request))
-    results = findings.Findings(chart, readiness, warnings, f"chaosblink run {repeat_with}")
+    results = findings.ReportAdditions(chart, readiness, warnings, f"chaosblink run {repeat_with}")
     images = identity.images_of(installed.watch.pods())
 
     def amend(folders: list[Path]) -> None:
@@ -142,7 +142,7 @@ def _test(
     return faults.run(installed.kind, file, options, progress, earlier, amend, repeat_with)
 
 
-def _repeating_options(request: Request) -> Iterator[str]:
+def _repeating_options(request: InstallRequest) -> Iterator[str]:
     """Yield the options that repeat a request. Commands and the values of --set may hold secrets, and are left out."""
     chart = request.chart
     commands = {"--before-install": request.before_install, "--after-vault": request.after_vault}

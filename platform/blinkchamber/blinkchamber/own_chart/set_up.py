@@ -68,7 +68,7 @@ class SetUp:
     def __init__(self, api: Api, namespace: str, corrections: Json, progress: Progress, *, own_cluster: bool) -> None:
         self._api, self._namespace, self._corrections = api, namespace, corrections
         self._progress, self._own_cluster = progress, own_cluster
-        self._vault: vault_set_up.Vault | None = None
+        self._vault: vault_set_up.VaultSetUp | None = None
         self._is_zitadel = False
 
     def advance(self) -> None:
@@ -156,14 +156,14 @@ class SetUp:
         names = {name for text in texts for name in re.findall(r"(?m)^\s*sentinel monitor ([\w.-]+) ", text)}
         return {"master": names.pop()} if len(names) == 1 else {}
 
-    def _find_vault(self) -> vault_set_up.Vault | None:
+    def _find_vault(self) -> vault_set_up.VaultSetUp | None:
         """Return the Vault, even if the corrections leave it out of the test: other servers may need it."""
         content = self._guessed({VAULT: self._corrections[VAULT]} if self._corrections.get(VAULT) else {})[0]
         return self._use_vault(content) if content.get(VAULT, {}).get("selector") else None
 
-    def _use_vault(self, content: Json) -> vault_set_up.Vault:
+    def _use_vault(self, content: Json) -> vault_set_up.VaultSetUp:
         part = _part(content, VAULT)
-        self._vault = self._vault or vault_set_up.Vault(self._api, part, self._progress, self._own_cluster)
+        self._vault = self._vault or vault_set_up.VaultSetUp(self._api, part, self._progress, self._own_cluster)
         self._vault.part = part
         return self._vault
 

@@ -52,4 +52,4 @@ def _revoke(api: Api, name: str, values: dict[str, str], progress: Callable[[str
     if name == zitadel.ACCOUNT:
         zitadel.revoke(api, part, values)
     else:
-        vault.Vault(api, part, progress, own_cluster=False).revoke(values["token"])
+        vault.VaultSetUp(api, part, progress, own_cluster=False).revoke(values["token"])

@@ -64,7 +64,7 @@ def _is_transient(error: BaseException) -> bool:
     return is_unavailable or isinstance(error, OSError | httpx.HTTPError)
 
 
-class Vault:
+class VaultSetUp:
     """The servers of an entry. Only those in a cluster of our own are initialised and unsealed."""
 
     def __init__(self, api: Api, part: Part, progress: Callable[[str], None], own_cluster: bool) -> None:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.own_chart.obstacles import Awaited, Snapshot, Why
+from blinkchamber.own_chart.obstacles import Awaited, Snapshot, WaitReason
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -30,14 +30,14 @@ STUCK_AFTER_S = 600
 WHILE_A_JOB_RUNS_S = 240
 """Seconds without progress for which a trouble may last while a Job that may cure it is running."""
 TROUBLES = {
-    Why.FAILED: (0, "correct it"),
-    Why.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
-    Why.PULL_FAILS: (STUCK_AFTER_S, "check the network, or pull it yourself and load it with --image"),
-    Why.REFUSED: (60, "correct the chart, or supply what is missing with --manifest"),
-    Why.NO_NODE: (60, "lower its requests or relax its placement in a further values file"),
-    Why.LACKS: (60, "supply it with --manifest, --before-install or --after-vault"),
-    Why.CRASHES: (120, "correct it, or turn that part off in a further values file"),
-    Why.JOB_RETRIES: (STUCK_AFTER_S, "correct it, or turn that part off in a further values file"),
+    WaitReason.FAILED: (0, "correct it"),
+    WaitReason.NO_IMAGE: (0, "correct its name, load a local one with --image, or add a pull secret with --manifest"),
+    WaitReason.PULL_FAILS: (STUCK_AFTER_S, "check the network, or pull it yourself and load it with --image"),
+    WaitReason.REFUSED: (60, "correct the chart, or supply what is missing with --manifest"),
+    WaitReason.NO_NODE: (60, "lower its requests or relax its placement in a further values file"),
+    WaitReason.LACKS: (60, "supply it with --manifest, --before-install or --after-vault"),
+    WaitReason.CRASHES: (120, "correct it, or turn that part off in a further values file"),
+    WaitReason.JOB_RETRIES: (STUCK_AFTER_S, "correct it, or turn that part off in a further values file"),
 }
 """For each trouble, the seconds without any progress after which it counts as lasting, and the cure."""
 _PLAIN = re.compile("(?i)(user(name)?|dbname|database|host|port|mount|issuer)$")
@@ -50,7 +50,7 @@ _LOG_LINES, _TAIL = 1000, 15
 """Lines of a container's log that are saved, and that an error shows."""
 
 
-class Watch:
+class InstallationWatch:
     """Watches these namespaces, or with None all that do not belong to Kubernetes or the suite."""
 
     def __init__(
@@ -62,7 +62,7 @@ class Watch:
     ) -> None:
         self._api, self._namespaces, self._progress, self._clock = api, namespaces, progress, clock
         self._reached: set[str] = set()
-        self._reported: set[tuple[str, Why]] = set()
+        self._reported: set[tuple[str, WaitReason]] = set()
         self._started: dict[str, int] = {}
         """How many attempts of each crashing pod had started at the last progress."""
         self._last_progress, self._shown = clock(), (-float("inf"), "")
@@ -109,7 +109,7 @@ class Watch:
 
     def _was_retried(self, trouble: Awaited) -> bool:
         """Return false for a crash until an attempt that began after the last progress has failed too."""
-        if trouble.why is not Why.CRASHES:
+        if trouble.why is not WaitReason.CRASHES:
             return True
         before = self._started.setdefault(trouble.name, trouble.started)
         return trouble.failed > before
@@ -176,16 +176,16 @@ class Watch:
         return "" if log.startswith("unable to retrieve container logs") else log
 
 
-def _patience(trouble: Why, others: set[Why]) -> float:
+def _patience(trouble: WaitReason, others: set[WaitReason]) -> float:
     """Return the seconds for which a trouble may last. A pod that awaits its image, or a Job, may still cure it."""
     seconds = TROUBLES[trouble][0]
-    if seconds and others & {Why.PULLING, Why.PULL_FAILS}:
+    if seconds and others & {WaitReason.PULLING, WaitReason.PULL_FAILS}:
         return STUCK_AFTER_S
-    if trouble not in (Why.LACKS, Why.CRASHES):
+    if trouble not in (WaitReason.LACKS, WaitReason.CRASHES):
         return seconds
-    if Why.JOB_RETRIES in others:
+    if WaitReason.JOB_RETRIES in others:
         return STUCK_AFTER_S
-    return WHILE_A_JOB_RUNS_S if Why.WORKING in others else seconds
+    return WHILE_A_JOB_RUNS_S if WaitReason.WORKING in others else seconds
 
 
 def _when(event: Json) -> str:

@@ -44,7 +44,7 @@ class Secrets:
             generated.put_secret(self._api, *PLACES[server], {"ca.crt": pem}, generated.TLS)
         generated.put_webhook_ca(self._api, base64.b64encode(pem).decode())
         cert_manager.trust(self._api, pem)
-        for namespace in generated.HOLDERS:
+        for namespace in generated.SECRETS_BY_NAMESPACE:
             generated.put_ca(self._api, namespace, pem.decode())
         with suppress(Missing):
             restart(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)

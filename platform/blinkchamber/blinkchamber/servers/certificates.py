@@ -34,7 +34,7 @@ NO_CHECK_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
 
 
-class Place(Protocol):
+class CertificateStore(Protocol):
     """Where the certificates are stored: in folders on a local platform, in Secrets in a cluster."""
 
     look_s: float
@@ -156,7 +156,7 @@ class Signer:
 class Renewal:
     """Takes one step at a time, derived from the files, so that it can continue after any interruption."""
 
-    def __init__(self, place: Place, signer: Signer) -> None:
+    def __init__(self, place: CertificateStore, signer: Signer) -> None:
         self._place, self._signer = place, signer
         self._changed_at = time.monotonic()
         self._seen = place.certificates()
@@ -227,7 +227,7 @@ def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
     return True
 
 
-def place_of(variables: Mapping[str, str]) -> Place:
+def store_for(variables: Mapping[str, str]) -> CertificateStore:
     """Return the certificates that a process with this environment manages."""
     if "KUBERNETES_SERVICE_HOST" not in variables:
         return Folders(Path(variables["TLS"]).parents[2])
@@ -244,7 +244,7 @@ def main() -> None:
     servers = [server.partition("=")[2] for server in variables["VAULT_SERVERS"].split()]
     password = Path(variables["SECRETS"], "vault-certificates-password").read_text()
     signer = Signer(servers, f"{variables['TLS']}/ca.crt", password, float(variables.get("CERTIFICATE_HOURS", "24")))
-    place = place_of(variables)
+    place = store_for(variables)
     renewal = Renewal(place, signer)
     # A handler would not end the wait below if one of the exporter's threads received the signal.
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])

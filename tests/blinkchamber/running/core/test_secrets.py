@@ -19,7 +19,7 @@ TOKEN = re.compile(rb"eyJ[\w-]{10,}\.eyJ|[?&]code=[\w-]{8,}")
 
 def writings(platform: str) -> dict[bytes, str]:
     """Every secret the platform holds, in every encoding."""
-    return exposure.writings(open_target(platform))
+    return exposure.secret_forms(open_target(platform))
 
 
 def files_below(folder: Path) -> list[Path]:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.backups.restore import Backups
-from blinkchamber.backups.restore_drill import Rows, restore_drill
+from blinkchamber.backups.restore_drill import PostgresqlMarks, restore_drill
 from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import open_target
 from chaosblink.platforms.selectors import resolve
@@ -26,8 +26,8 @@ def truncate(repository: Path) -> None:
 
 def test_a_database_that_is_being_dropped_does_not_fail_the_drill(platform: str) -> None:
     target = open_target(platform)
-    backups, rows = Backups(target), Rows(target)
-    backups.until_there()
+    backups, rows = Backups(target), PostgresqlMarks(target)
+    backups.wait_for_full_backup()
     rows.write({"before the drop"})
     with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
         asked.execute("CREATE DATABASE dropped")
@@ -40,8 +40,8 @@ def test_a_database_that_is_being_dropped_does_not_fail_the_drill(platform: str)
 
 def test_the_drill_reads_a_database_whatever_its_name(platform: str) -> None:
     target = open_target(platform)
-    backups, rows = Backups(target), Rows(target)
-    backups.until_there()
+    backups, rows = Backups(target), PostgresqlMarks(target)
+    backups.wait_for_full_backup()
     with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
         asked.execute('CREATE DATABASE "-old orders year=2026 *"')
         try:
@@ -57,7 +57,7 @@ def test_the_drill_reads_a_database_whatever_its_name(platform: str) -> None:
 def test_a_second_drill_leaves_the_first_one_alone(cli: Cli, platform: str, store: str) -> None:
     target = open_target(platform)
     backups = Backups(target)
-    backups.until_there()
+    backups.wait_for_full_backup()
     backups.make(store)
     drill = str(target.state / "files" / "backup" / f"drill-{store}.sh")
     with backups.restored(store):

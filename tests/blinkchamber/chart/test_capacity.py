@@ -56,20 +56,20 @@ def test_zitadel_itself_leaves_less_room_for_parts(cores: float, fit: list[str])
 
 def test_with_zitadel_itself_the_reason_for_a_missing_part_has_its_size() -> None:
     values = load_values((json.dumps(capacity.fitting("local", Machine(2, 24), True)), "zitadel.program=release"))
-    assert "without monitoring, backup, mail, storage;" in capacity.said("local", Machine(2, 24), values)
+    assert "without monitoring, backup, mail, storage;" in capacity.summary("local", Machine(2, 24), values)
     assert capacity.why_absent("prometheus", "local", values).endswith("(monitoring needs 2.2 cores)")
 
 
 def test_one_line_names_what_is_left_out_and_how_to_enable_it() -> None:
     small = Machine(2, 1.75)
     chosen = capacity.fitting("local", small)
-    assert capacity.said("local", small, chosen) == (
+    assert capacity.summary("local", small, chosen) == (
         "2 cores and 2 GiB of memory: without mail, storage; --set mail.enabled=true,storage.enabled=true adds them"
     )
-    assert "without storage;" in capacity.said("local", small, chosen | {"mail": {"enabled": True}})
+    assert "without storage;" in capacity.summary("local", small, chosen | {"mail": {"enabled": True}})
     large = Machine(8, 32)
     without = capacity.fitting("local", large) | {"mail": {"enabled": False}}
-    assert capacity.said("local", large, without) == "8 cores and 32 GiB of memory: room for every part"
+    assert capacity.summary("local", large, without) == "8 cores and 32 GiB of memory: room for every part"
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_an_explicit_setting_wins(monkeypatch: pytest.MonkeyPatch) -> None:
     by_size = json.dumps(capacity.fitting("local", Machine(1, 1)))
     values = load_values((by_size, "mail.enabled=true"))
     assert [part for part in PARTS if values[part]["enabled"]] == ["mail"]
-    monkeypatch.setattr(release, "here", lambda: Machine(8, 32))
+    monkeypatch.setattr(release, "this_machine", lambda: Machine(8, 32))
     chosen = release.values("kind-x", ("mail.enabled=false",), None)
     assert [part for part in PARTS if chosen[part]["enabled"]] == ["monitoring", "backup", "storage"]
     assert release.values("a-company", (), None) == {}
@@ -105,7 +105,7 @@ def machine(root: Path, groups: str, files: dict[str, str]) -> Machine:
     for name, text in {"proc/self/cgroup": groups, **{f"sys/fs/cgroup/{k}": v for k, v in files.items()}}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
-    return capacity.here(root)
+    return capacity.this_machine(root)
 
 
 def test_a_containers_limits_count_and_not_the_hosts(tmp_path: Path) -> None:
@@ -160,7 +160,7 @@ def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_p
 def test_up_refuses_limits_that_would_kill_its_servers(
     machine: Machine, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(capacity, "here", lambda: machine)
+    monkeypatch.setattr(capacity, "this_machine", lambda: machine)
     monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
     with pytest.raises(PlatformError, match=why):
         platform_life.bring_up("small", (), "auto", print)
@@ -182,7 +182,7 @@ def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
     upgrades: list[object] = []
     deployed = SimpleNamespace(chosen_values=dict, upgrade=lambda chosen, _: upgrades.append(chosen))
     monkeypatch.setattr(release, "Release", lambda *_: deployed)
-    monkeypatch.setattr(release, "here", lambda: Machine(cores, 24))
+    monkeypatch.setattr(release, "this_machine", lambda: Machine(cores, 24))
     done = CliRunner().invoke(deploy.main, ["fit", "--context=kind-blinkchamber", *options])
     assert done.exit_code == 0, done.output
     assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
@@ -197,7 +197,7 @@ def test_two_threads_of_one_core_count_once(tmp_path, monkeypatch, siblings, cor
     for thread, listed in enumerate(siblings):
         (folder := tmp_path / f"sys/devices/system/cpu/cpu{thread}/topology").mkdir(parents=True)
         (folder / "thread_siblings_list").write_text(f"{listed}\n")
-    assert capacity.here(tmp_path).cores == cores
+    assert capacity.this_machine(tmp_path).cores == cores
 
 
 def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
@@ -205,11 +205,11 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
     monkeypatch.delattr("os.sched_getaffinity")
     monkeypatch.setattr("psutil.cpu_count", lambda **_: 10)
     monkeypatch.setattr("subprocess.check_output", lambda *_, **__: b"4 8589934592\n")
-    assert capacity.here() == capacity.Machine(4, 8)
+    assert capacity.this_machine() == capacity.Machine(4, 8)
 
 
 @pytest.mark.parametrize(("slowness", "kept"), [(2, list(PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
     samples = [Event(at, MACHINE, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
     monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
-    assert parts("local", capacity.at_its_speed(Machine(2, 8)).cores, 8) == kept
+    assert parts("local", capacity.scaled_to_speed(Machine(2, 8)).cores, 8) == kept
