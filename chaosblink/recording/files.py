@@ -42,6 +42,8 @@ WORKLOAD = "workload.json"
 """The settings of the round's writers."""
 READINESS = "readiness.json"
 """The conformance rules and the stores' sizes, before and after the fault: see `readiness`."""
+GO_FILE = "go"
+"""An empty file by which the run releases the fault."""
 LOGS = "logs"
 """The folder with the logs of the servers and of our own processes."""
 WALL_EVENTS = "events.log"
@@ -76,6 +78,11 @@ HOLD = "hold.json"
 """When the run let the fault end, in a round that holds its fault until the clients are served."""
 LOST_IDS, LOST_WRITES = "lost.json", "lost-writes.csv"
 """The acknowledged writes that some server lacks. They are for people, and no checker reads them."""
+
+# In an experiment's folder, `streams-1` and so on hold the recordings of the clients that span its rounds. They have
+# the names above, and also:
+OWN_REQUESTS = "own-requests.jsonl"
+"""The requests of the user's own locustfile, which become part of each round's history."""
 
 ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, FORM_LOGINS, HOLD, STOCK_READS, READINESS)
 """The files that not every run records. `records` in run.json lists those that a run has."""

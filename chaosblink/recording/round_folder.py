@@ -1,4 +1,7 @@
-"""Loads a round's folder into a `Round`, and upgrades what an earlier release has stored in another shape."""
+"""Loads a round's folder into a `Round`, and upgrades what an earlier release has stored in another shape.
+
+It also writes the two small things that only `load` reads: hold.json, and the ends of the recordings.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +12,14 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypedDict, TypeVar
 
 from chaosblink import history
 from chaosblink.history import HistoryError
 from chaosblink.recording import files, readiness, round_facts, stock_writes, traits, unseen
 from chaosblink.recording.round_rules import RoundRules
 from chaosblink.recording.rounds import Round
+from chaosblink.system import text_files
 
 Content = TypeVar("Content")
 _IDENTIFYING_KEYS = ("id", "at", "due", "start", "store", "instance")
@@ -85,6 +89,18 @@ def _has_lost_writes(recorded: Round) -> bool:
     ends = recorded.settings.get("ends", {})
     recordings = {files.HISTORY: recorded.operations, files.PATIENT: recorded.patient}
     return any(name in ends and len(operations) < ends[name][0] for name, operations in recordings.items())
+
+
+class HoldFacts(TypedDict):
+    """The content of hold.json."""
+
+    until: int  # when the run let the fault end (ns)
+    unserved: list[str]  # what was still wrong with the clients then
+
+
+def write_hold(folder: Path, hold: HoldFacts) -> None:
+    """Write hold.json. The experiment waits for this file before it undoes its fault."""
+    text_files.write_text(folder / files.HOLD, json.dumps(hold, indent=1))
 
 
 class End(NamedTuple):

@@ -1,4 +1,7 @@
-"""Records what helps to find the cause of a broken promise: the servers' states, and times that fit their logs."""
+"""Records what helps a person to find the cause of a broken promise, and removes secrets from a run's files.
+
+That evidence is the state of every server, the lost writes, and the main events with the time of day, as in a log.
+"""
 
 from __future__ import annotations
 
@@ -9,36 +12,46 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from chaosblink import components
 from chaosblink.components.questions import Answer
 from chaosblink.history import Event, Operation, WallClock, read_events
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.recording import round_folder
-from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
+from chaosblink.recording import round_facts, round_folder
+from chaosblink.recording.files import LOST_IDS, LOST_WRITES, TIMELINE, WALL_EVENTS
 from chaosblink.system.redaction import without_known
 
 
 def states(target: Target) -> dict[str, object]:
     """Ask every server for its state, and return the data of a STATES event. No error ends the round."""
-    found = []
+    by_component = []
     with suppress(Exception), ThreadPoolExecutor() as pool:  # a cluster's API may be away
-        found = list(pool.map(partial(_of_component, target), target.components()))
-    servers = {name: state for each, _ in found for name, state in each.items()}
-    return {"servers": servers, "obstacles": [line for _, lines in found for line in lines]}
+        by_component = list(pool.map(partial(_of_component, target), target.components()))
+    return {
+        "servers": {name: state for each in by_component for name, state in each.servers.items()},
+        "obstacles": [line for each in by_component for line in each.obstacles],
+    }
 
 
-def _of_component(target: Target, name: str) -> tuple[dict[str, str], list[str]]:
-    found, obstacles = {each.name: "could not be asked" for each in target.instances(name)}, []
+class _ComponentState(NamedTuple):
+    servers: dict[str, str]
+    """The state of each server in words, by its name."""
+    obstacles: list[str]
+    """What holds up service, according to the servers."""
+
+
+def _of_component(target: Target, name: str) -> _ComponentState:
+    state = _ComponentState({instance.name: "could not be asked" for instance in target.instances(name)}, [])
     with suppress(Exception):  # client libraries raise their own types
         servers = components.of(target, name)
         answers = servers.answers()
-        found |= {each.name: _state(target, each, answer) for each, answer in answers.items()}
+        state.servers.update({each.name: _state(target, each, answer) for each, answer in answers.items()})
         for instance in (each for each, answer in answers.items() if answer.role):
             with suppress(Exception):
-                obstacles += servers.obstacles(instance)
-    return found, obstacles
+                state.obstacles.extend(servers.obstacles(instance))
+    return state
 
 
 def _state(target: Target, instance: Instance, answer: Answer) -> str:
@@ -52,7 +65,7 @@ def _state(target: Target, instance: Instance, answer: Answer) -> str:
 
 def write_lost(folder: Path, written: Iterable[Operation], lost: dict[str, list[str]], clock: WallClock) -> None:
     """Write the ids that each server lacks, and a table that says when and how each one was acknowledged."""
-    (folder / "lost.json").write_text(json.dumps(lost, indent=1))
+    (folder / LOST_IDS).write_text(json.dumps(lost, indent=1))
     lacks = {server: set(ids) for server, ids in lost.items()}
     with (folder / LOST_WRITES).open("w", encoding="utf-8", newline="") as file:
         table = csv.writer(file)
@@ -66,8 +79,8 @@ def write_events(folders: Collection[Path]) -> None:
     """Write the faults and changes of each round that was recorded, with the time of day."""
     for folder in folders:
         with suppress(OSError, ValueError):
-            if clock := WallClock.of(json.loads((folder / "round.json").read_text(encoding="utf-8"))):
-                changes = _changes(read_events(folder / "timeline.jsonl"))
+            if clock := WallClock.of(round_facts.read(folder)):
+                changes = _changes(read_events(folder / TIMELINE))
                 lines = "".join(f"{clock.exactly(at)} {what}\n" for at, what in changes)
                 (folder / WALL_EVENTS).write_text(lines, encoding="utf-8")
 
@@ -90,6 +103,7 @@ def seal(folders: Collection[Path]) -> None:
 
 
 def _changes(events: Iterable[Event]) -> Iterator[tuple[int, str]]:
+    """Yield the time (ns) and a line for each step of a fault, each note, and each change of a server's role."""
     roles: dict[str, str] = {}
     for event in events:
         data = event.data

@@ -1,4 +1,7 @@
-"""Notices a round that a saturated machine kept from reaching its fault, and sets it aside."""
+"""Notices a round that a saturated machine kept from reaching its fault, and sets it aside.
+
+Such a false start says nothing about the platform, so the run starts the round again.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ from chaosblink.history import read_events
 from chaosblink.judgement.slowness import Slowness
 from chaosblink.observer.machine import waited_us
 from chaosblink.platforms import PlatformError
+from chaosblink.recording.files import TIMELINE
 from chaosblink.waiting import Timeout
 
 SATURATED = 0.75
@@ -22,7 +26,7 @@ SATURATED = 0.75
 class FalseStart(PlatformError):
     """A round ended before its fault, through our own trouble or on a saturated machine.
 
-    `slowness` is 0 unless that machine was slow too.
+    `slowness` is how many times as long as usual work took meanwhile; 0 unless the machine was slow too.
     """
 
     def __init__(self, why: str, slowness: float = 0.0) -> None:
@@ -32,18 +36,18 @@ class FalseStart(PlatformError):
 
 @contextmanager
 def noticed(go: Path) -> Iterator[None]:
-    """Turn an error before the fault into FalseStart if the machine was saturated; `go` releases the fault."""
-    began, before = time.monotonic_ns(), waited_us()
+    """Turn an error before the fault into FalseStart if the machine was saturated. The file `go` releases it."""
+    began, waited_before = time.monotonic_ns(), waited_us()
     try:
         yield
     except (Timeout, PlatformError) as error:
-        ended, after = time.monotonic_ns(), waited_us()
-        if go.exists() or before is None or after is None:
+        ended, waited_after = time.monotonic_ns(), waited_us()
+        if go.exists() or waited_before is None or waited_after is None:
             raise
-        share = min(1.0, 1000 * (after - before) / (ended - began))
+        share = min(1.0, 1000 * (waited_after - waited_before) / (ended - began))
         if share <= SATURATED:
             raise
-        timelines = go.parents[1].glob("streams-*/timeline.jsonl")
+        timelines = go.parents[1].glob(f"streams-*/{TIMELINE}")
         machine = Slowness(event for file in timelines for event in read_events(file) if event.at > began)
         slowness = machine.between(began, ended) if machine.is_slow(began, ended) else 0.0
         raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time", slowness) from None

@@ -27,6 +27,7 @@ class Headroom:
     def __init__(self, timeline: Path) -> None:
         self._timeline = Tail(timeline)
         self._idle: deque[tuple[int, float]] = deque()
+        """The time (ns) and the cores' idle share of each sample in the last 3 s."""
 
     def lacking(self, clients: Iterable[Client]) -> list[str]:
         """Return why a fault should wait, although every client is served."""
@@ -43,12 +44,13 @@ class Headroom:
 
 
 def _slowing_down(client: Client) -> str:
-    """Compare a prober's last 3 s with each equally long stretch before them."""
-    answered = sorted((op for op in client.operations if op.outcome == "ok"), key=lambda op: -op.end)
-    ages = [answered[0].end - op.end for op in answered]
-    took_ms = [(op.end - op.start) / 1e6 for op, age in zip(answered, ages, strict=True) if age < RECENT_NS]
-    size = max(SAMPLES, sum(age < SHORTEST_NS for age in ages))
-    medians = [median(took_ms[at : at + size]) for at in range(0, len(took_ms) - size + 1, size)]
+    """Say how a client's latency has risen in the last 3 s, compared with earlier stretches; empty if it has not."""
+    newest_first = sorted((op for op in client.operations if op.outcome == "ok"), key=lambda op: -op.end)
+    ages = [newest_first[0].end - op.end for op in newest_first]
+    took_ms = [(op.end - op.start) / 1e6 for op, age in zip(newest_first, ages, strict=True) if age < RECENT_NS]
+    per_stretch = max(SAMPLES, sum(age < SHORTEST_NS for age in ages))
+    starts = range(0, len(took_ms) - per_stretch + 1, per_stretch)
+    medians = [median(took_ms[start : start + per_stretch]) for start in starts]
     if not medians or medians[0] <= RISE * min(medians) + JITTER_MS:
         return ""
     return f"{client.title} has slowed down from {min(medians):.0f} to {medians[0]:.0f} ms"

@@ -1,25 +1,26 @@
-"""Holds back a round until every server of a platform file is in service, and reports what the round is waiting for."""
+"""Checks the health of the servers around a round, and tells the user what a round is waiting for.
+
+This matters for a user's own servers, which a platform file describes: no fault may hit a store that is degraded.
+"""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.history import NOTHING_DONE, Tail, read_events, read_final_reads
+from chaosblink.history import Tail, read_events, read_final_reads
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers.durability import NOT_BACK
-from chaosblink.judgement.unbegun import NOT_BEGUN
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.platforms.file_target import FileTarget
+from chaosblink.recording.files import FINAL_READS, TIMELINE
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.runs.watch import FailedBaseline
-from chaosblink.system.child_process import ChildProcess, what_went_wrong
 from chaosblink.waiting import Timeout, repeated, until
 
 Progress = Callable[[str], None]
@@ -33,60 +34,63 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
     if not isinstance(target, FileTarget):
         yield
         return
-    for kind in () if weakened else target.parts:
-        _until_healthy(target, kind, progress)
-    telling = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
-    with telling, after_start.attending_pods(target, folder / "timeline.jsonl"):
+    for component in () if weakened else target.parts:
+        _until_healthy(target, component, progress)
+    reporting = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
+    with reporting, after_start.attending_pods(target, folder / TIMELINE):
         yield
 
 
-def check_toolkit(toolkit: ChildProcess) -> None:
-    """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
-    if toolkit.ended:
-        reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition(NOTHING_DONE)[2]
-        raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
+def wait_for_redundancy(target: Target, stores: Iterable[str], within: float) -> None:
+    """Wait for up to `within` seconds until these stores are redundant, on any kind of platform."""
+    names = {store.partition("-")[0] for store in stores} & {*target.components()}
+    servers = [components.of(target, name) for name in names]
+    with suppress(Timeout):
+        until(lambda: all(each.redundant()[0] for each in servers), within, "all is redundant", 1)
 
 
 def not_begun(target: Target, folder: Path) -> RoundFacts:
     """Return the entry for round.json that marks a round which ended before its fault, and so proves nothing."""
-    timeline = folder / "timeline.jsonl"
-    touched = timeline.exists() and any(event.kind == "fault" for event in read_events(timeline))
-    return {NOT_BEGUN: True} if isinstance(target, FileTarget) and not touched else {}
+    timeline = folder / TIMELINE
+    has_fault = timeline.exists() and any(event.kind == "fault" for event in read_events(timeline))
+    return {"not_begun": True} if isinstance(target, FileTarget) and not has_fault else {}
 
 
 def not_back(target: Target, folder: Path) -> RoundFacts:
     """Return the key for round.json that names the victims which were not in service at the final reads."""
     if not isinstance(target, FileTarget):
         return {}
-    faults = [event.data for event in read_events(folder / "timeline.jsonl") if event.kind == "fault"]
+    faults = [event.data for event in read_events(folder / TIMELINE) if event.kind == "fault"]
     victims = {name for fault in faults if fault.get("event") == "bitten" for name in fault["victims"]}
-    kinds = {each.name: components.KNOWN[each.component] for each in target.instances() if each.name in victims}
-    reads = [read for read in read_final_reads(folder / "final_reads.jsonl") if read.instance in kinds]
-    away = {read.instance for read in reads if not read.complete and read.role not in kinds[read.instance].working}
-    return {NOT_BACK: sorted(away)} if away else {}
+    products = {each.name: components.KNOWN[each.component] for each in target.instances() if each.name in victims}
+    reads = [read for read in read_final_reads(folder / FINAL_READS) if read.instance in products]
+    away = {read.instance for read in reads if not read.complete and read.role not in products[read.instance].working}
+    return {"not_back": sorted(away)} if away else {}
 
 
-def _until_healthy(target: FileTarget, kind: str, progress: Progress) -> None:
-    servers, within = components.of(target, kind), seconds(target.parts[kind].redundant_within)
+def _until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
+    servers, within = components.of(target, component), seconds(target.parts[component].redundant_within)
     why, announced = "", False
 
-    def whole() -> bool:
+    def is_healthy() -> bool:
         nonlocal why, announced
         ok, why = servers.redundant()
         if not ok and not announced:
-            progress(f"waiting up to {within} s for {servers.title}: {_advised(target, kind, why)}")
+            progress(f"waiting up to {within} s for {servers.title}: {_with_advice(target, component, why)}")
             announced = True
         return ok
 
     with suppress(Timeout):
-        until(whole, within, f"{kind} is whole", every=1.0)
+        until(is_healthy, within, f"{component} is whole", every=1.0)
         return
-    raise FailedBaseline(f"no fault was injected, because {servers.title} is not whole: {_advised(target, kind, why)}")
+    raise FailedBaseline(
+        f"no fault was injected, because {servers.title} is not whole: {_with_advice(target, component, why)}"
+    )
 
 
-def _advised(target: FileTarget, kind: str, why: str) -> str:
+def _with_advice(target: FileTarget, component: str, why: str) -> str:
     """Return why a component is not in service, with advice and the last output of its dead servers."""
-    more = [components.KNOWN[kind].advice().help_for(why), *after_start.last_words_of_the_dead(target, kind)]
+    more = [components.KNOWN[component].advice().help_for(why), *after_start.last_words_of_the_dead(target, component)]
     return "; ".join(filter(None, (why or "it does not answer", *more)))
 
 
@@ -94,9 +98,13 @@ class _Waits:
     """Follows a round's timeline, and reports a probe that is taking long."""
 
     def __init__(self, target: FileTarget, folder: Path, progress: Progress) -> None:
-        self._target, self._timeline, self._progress = target, Tail(folder / "timeline.jsonl"), progress
-        self._probe, self._due = "", 0.0
+        self._target, self._timeline, self._progress = target, Tail(folder / TIMELINE), progress
+        self._probe = ""
+        """What the experiment is waiting for; empty while it is not."""
+        self._due = 0.0
+        """When the next line is to be printed."""
         self._answer: dict[str, Any] = {}
+        """The data of the last `redundant` event, if it was a no."""
 
     def tell(self) -> None:
         """Print a line if one is due."""
@@ -107,5 +115,5 @@ class _Waits:
                 self._answer = {} if event["data"]["redundant"] else event["data"]
         if self._probe and time.monotonic() >= self._due:
             self._due, answer = time.monotonic() + AGAIN_S, self._answer
-            why = f": {_advised(self._target, answer['component'], answer['why'])}" if answer else ""
+            why = f": {_with_advice(self._target, answer['component'], answer['why'])}" if answer else ""
             self._progress(f"waiting until {self._probe}{why}")

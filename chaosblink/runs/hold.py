@@ -9,7 +9,6 @@ The Chaos Toolkit injects and undoes the fault, but only the run sees the client
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Callable, Collection
 from pathlib import Path
@@ -21,11 +20,10 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
 from chaosblink.platforms.file.method_settings import BOUNDS_HELD
-from chaosblink.recording.files import HOLD
+from chaosblink.recording import round_folder
+from chaosblink.recording.files import HOLD, TIMELINE
 from chaosblink.runs import for_pytest
-from chaosblink.runs.streams import LOOK_EVERY_S
-from chaosblink.runs.watch import Watch
-from chaosblink.system import text_files
+from chaosblink.runs.watch import LOOK_EVERY_S, Watch
 
 
 class Hold:
@@ -78,7 +76,7 @@ class Hold:
 
     def _start_waiting(self, now: int) -> None:
         """Read from the timeline which servers the fault hit and when, and set the deadline."""
-        events = (Event(**line) for line in Tail(self._folder / "timeline.jsonl", from_start=True).new_lines())
+        events = (Event(**line) for line in Tail(self._folder / TIMELINE, from_start=True).new_lines())
         hits = [event for event in events if event.data.get("event") == "bitten"]
         self._victims = {name for hit in hits for name in hit.data["victims"]}
         self._asked_at = now
@@ -91,7 +89,7 @@ class Hold:
 
     def _release(self, unserved: list[str]) -> None:
         now = time.monotonic_ns()
-        text_files.write_text(self._folder / HOLD, json.dumps({"until": now, "unserved": unserved}, indent=1))
+        round_folder.write_hold(self._folder, {"until": now, "unserved": unserved})
         self.ended = now  # after a failed write, `tend` tries again
 
 
@@ -103,3 +101,9 @@ def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collectio
 
     promised = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
     return max((each.bound / 1000 for each in promised if counts(each.checker) and each.bound), default=0)
+
+
+def timed_from_its_end(run: Path, experiment: str) -> bool:
+    """Return whether a promise about this experiment measures its time from the end of the fault."""
+    about = [promise for promise in promises.of_run(run) if experiment in promise.experiments]
+    return any(checker(each.checker).kind is Kind.RECOVERY or each.arguments.get("since") == "heal" for each in about)

@@ -1,4 +1,7 @@
-"""Notices our own trouble while a round is recorded: a recorder that dies, or a full disk."""
+"""Notices our own trouble while a round is recorded: a recorder that dies, or a full disk.
+
+A recorder is a child process that writes a round's files. A gap in them must not be blamed on the platform.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +34,9 @@ class Lookout:
     def __init__(self, run: Path) -> None:
         self._run = run
         self._recorders: dict[ChildProcess, tuple[str, ...]] = {}
-        self._sound_at = time.monotonic_ns()
+        self._last_well_at = time.monotonic_ns()
         self._disk_was_full = False
-        self._found: Trouble | None = None
+        self._trouble: Trouble | None = None
 
     def add(self, recorder: ChildProcess, *files: str) -> ChildProcess:
         """Watch a recorder that writes these files of a round, and return it."""
@@ -58,10 +61,12 @@ class Lookout:
             damaged = sorted({file for each in dead for file in self._recorders[each]})
             why = "; ".join(f"our {each.name.removeprefix('your ')} process {each.last_words}" for each in dead)
         else:
-            self._sound_at = now
+            self._last_well_at = now
             return None
-        self._found = Trouble(why=self._found["why"] if self._found else why, since=self._sound_at, damaged=damaged)
-        return self._found
+        self._trouble = Trouble(
+            why=self._trouble["why"] if self._trouble else why, since=self._last_well_at, damaged=damaged
+        )
+        return self._trouble
 
     def check(self) -> None:
         """Raise OwnTrouble if there has been any."""

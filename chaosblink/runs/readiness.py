@@ -1,4 +1,7 @@
-"""Reads the conformance rules and the stores' sizes before a round's fault, and again once service is back."""
+"""Reads the conformance rules and the stores' sizes before a round's fault, and again once service is back.
+
+`judgement.checkers.readiness` later compares the two readings. In this module, `folder` is the round's.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.readiness import broken_rules, rules_in_doubt
 from chaosblink.platforms import Target
 from chaosblink.recording import readiness, run_facts
-from chaosblink.recording.files import READINESS, TIMELINE
+from chaosblink.recording.files import READINESS, ROUND_FOLDERS, TIMELINE
 from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.rule_results import FAIL, UNKNOWN, RuleResult
 from chaosblink.waiting import Timeout, until
@@ -29,32 +32,33 @@ _FRESH_S = 6.0
 
 def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:
     """Return the first reading, and warn of the rules that fail before the run's first fault."""
-    found = _read(target, stores, [], _just_read(folder.parent))
-    if any(each.status == UNKNOWN for each in found.rules):
-        found = _read(target, stores, [])
-    if not any(folder.parents[1].glob(f"*/round-*/{READINESS}")):
-        for failed in (each for each in found.rules if each.status == FAIL):
+    latest = _read(target, stores, [], _just_read(folder.parent))
+    if any(each.status == UNKNOWN for each in latest.rules):
+        latest = _read(target, stores, [])
+    is_first_round = not any(folder.parents[1].glob(f"{ROUND_FOLDERS}/{READINESS}"))
+    if is_first_round:
+        for failed in (each for each in latest.rules if each.status == FAIL):
             progress(f"warning: {failed.line()}")
-    return found
+    return latest
 
 
 def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
     """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
     unsettled = _unsettled(target, folder)
     deletes_data = bool(run_facts.read_as_stored(folder.parents[1]).get("options", {}).get("deletes_data"))
-    found = Readiness()
+    latest = Readiness()
 
     def settled() -> bool:
-        nonlocal found
-        found = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
-        return not (broken_rules(found) or rules_in_doubt(found))
+        nonlocal latest
+        latest = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
+        return not (broken_rules(latest) or rules_in_doubt(latest))
 
     if not settled():
-        awaited = names([each.rule for each in (*broken_rules(found), *rules_in_doubt(found))])
+        awaited = names([each.rule for each in (*broken_rules(latest), *rules_in_doubt(latest))])
         progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
         with suppress(Timeout):
             until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
-    readiness.write(folder, found)
+    readiness.write(folder, latest)
 
 
 def _just_read(experiment: Path) -> list[RuleResult] | None:
@@ -69,6 +73,7 @@ def _just_read(experiment: Path) -> list[RuleResult] | None:
 def _read(
     target: Target, stores: Collection[str], before: list[RuleResult], known: list[RuleResult] | None = None
 ) -> Reading:
+    """Take a reading. `before` are the rules' earlier results, and `known` ones spare us reading them again."""
     with ThreadPoolExecutor() as pool:
         sizes = {store: pool.submit(size_of, target, store) for store in stores}
         rules = known or apply_rules(target, before=before)

@@ -20,14 +20,17 @@ EVERY_S = 0.5
 
 @contextmanager
 def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable[..., None]) -> Iterator[None]:
-    """Note when the component is redundant after each fault of the block. Then wait for that, or for the limit."""
-    kind = experiment.component
+    """Note when the component is redundant after each fault of the block. Then wait for that, or for the limit.
+
+    `mark(kind, **data)` adds an event to the timeline.
+    """
+    component = experiment.component
     is_own = experiment.file.suffix and not experiment.storm_s
-    if not (isinstance(target, FileTarget) and is_own and kind in target.parts and experiment.sees_recovery):
+    if not (isinstance(target, FileTarget) and is_own and component in target.parts and experiment.sees_recovery):
         yield
         return
-    within = methods.Description(target.parts.content).settings(kind, experiment.name).redundant_within
-    rejoin = _Rejoin(components.of(target, kind), Tail(timeline), mark)
+    within = methods.Description(target.parts.content).settings(component, experiment.name).redundant_within
+    rejoin = _Rejoin(components.of(target, component), Tail(timeline), mark)
     with repeated(rejoin.look, EVERY_S, Exception, ends_within=within):  # client libraries raise their own types
         yield
 
@@ -36,7 +39,7 @@ def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable
         return not rejoin.is_due
 
     with suppress(Timeout):
-        until(is_over, within + methods.LATE_S, f"{kind} is redundant", every=EVERY_S)
+        until(is_over, within + methods.LATE_S, f"{component} is redundant", every=EVERY_S)
 
 
 class _Rejoin:

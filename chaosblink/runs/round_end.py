@@ -1,58 +1,86 @@
-"""What a round records at its end: the contents of the stores, the lost writes, and what its fault did."""
+"""Records the end of a round: what each server holds and has logged, the lost writes, and round.json."""
 
 from __future__ import annotations
 
 import datetime
 import time
+from collections.abc import Mapping
+from dataclasses import asdict
+from functools import partial
 from pathlib import Path
+from typing import Any, cast
 
+from chaosblink import components
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import Spec
-from chaosblink.history import WallClock, read_events, read_operations, write_lines
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.plan import PlannedRound
+from chaosblink.history import FinalRead, Operation, WallClock, read_events, read_operations, write_lines
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.maintenance import sight
-from chaosblink.recording.files import PATIENT, STOCK_READS
+from chaosblink.platforms import Target
+from chaosblink.recording import round_facts
+from chaosblink.recording.files import FINAL_READS, HISTORY, LOGS, PATIENT, STOCK_READS, TIMELINE
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.stock_writes import merged
 from chaosblink.recording.unseen import without_bypasses
 from chaosblink.runs import evidence
+from chaosblink.runs.own_trouble import with_room
 from chaosblink.runs.streams import Streams
 
 
-def read_stores(folder: Path, now: Spec, streams: Streams, facts: RoundFacts, t0: int) -> None:
-    """Record what each server holds, and which acknowledged writes it lacks. The fault began at `t0`."""
-    unseen = facts.get("unseen", {})
-    reads = read_all(now)
-    written = read_operations(folder / "history.jsonl") + read_operations(folder / PATIENT)
+def read_stores(folder: Path, spec: Spec, streams: Streams, facts: RoundFacts, t0: int) -> None:
+    """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
+    unseen = facts.get("unseen", {})  # the stores that a maintenance has moved, or that lock us out
+    reads = read_all(spec)
+    written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT)
     if unseen:
         written = without_bypasses(written, unseen, t0)
-        reads = [sight.doubted(read, unseen, [op for op in written if op.end < t0]) for read in reads]
-    write_lines(folder / "final_reads.jsonl", reads)
-    stock, stock_reads = streams.read_stock_writes(reads, now.instances if unseen else None)
+        before_fault = [op for op in written if op.end < t0]
+        reads = [sight.doubted(read, unseen, before_fault) for read in reads]
+    write_lines(folder / FINAL_READS, reads)
+
+    stock_writes, stock_reads = streams.read_stock_writes(reads, spec.instances if unseen else None)
     write_lines(folder / STOCK_READS, stock_reads)
-    began = min((op.start for op in written), default=0)
-    stock = [op for op in stock if op.start > began]
-    written, reads = written + stock, merged(reads, stock_reads, stock)
+    round_began = min((op.start for op in written), default=0)
+    stock_writes = [op for op in stock_writes if op.start > round_began]
+    _list_lost_writes(folder, written + stock_writes, merged(reads, stock_reads, stock_writes))
+
+
+def _list_lost_writes(folder: Path, written: list[Operation], reads: list[FinalRead]) -> None:
     copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
     if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
         clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
         evidence.write_lost(folder, written, lost, clock)
 
 
-def outcome(folder: Path, component: str, bitten_at: int) -> RoundFacts:
-    """Return the victims, the time until the component was redundant again, and what the fault has left."""
-    events = read_events(folder / "timeline.jsonl")
+def copy_logs(target: Target, folder: Path, starts: Mapping[str, float]) -> None:
+    """Copy each server's log into a round's folder, from its position in `starts`. A new server's log is kept whole."""
+    for instance in target.instances():
+        if text := target.log(instance, starts.get(instance.name, 0)):
+            with (folder / LOGS / f"{instance.name}.log").open("a", encoding="utf-8") as file:  # a pod may have two
+                file.write(text)
+
+
+def outcome(folder: Path, component: str, t0: int) -> RoundFacts:
+    """Return the victims, the time from `t0` (ns) until the component was redundant again, and what the fault left."""
+    events = read_events(folder / TIMELINE)
     faults = [event.data for event in events if event.kind == "fault"]
-    bitten = [data for data in faults if data.get("event") == "bitten"]
-    whole = [
-        event.at
-        for event in events
-        if event.kind == "redundant" and event.data["component"] == component
-        if event.data["redundant"] and event.at > bitten_at
-    ]
+    hits = [fault for fault in faults if fault.get("event") == "bitten"]
+    answers = [event for event in events if event.kind == "redundant" and event.data["component"] == component]
+    redundant_at = [answer.at for answer in answers if answer.data["redundant"] and answer.at > t0]
     return {
-        "selector": bitten[0]["selector"],
-        "victims": list(dict.fromkeys(name for bite in bitten for name in bite["victims"])),
-        "redundant_ms": (whole[0] - bitten_at) / 1e6 if whole else None,
-        "residue": [left for data in faults if data.get("event") == "residue" for left in data.get("left", [])],
+        "selector": hits[0]["selector"],
+        "victims": list(dict.fromkeys(name for hit in hits for name in hit["victims"])),
+        "redundant_ms": (redundant_at[0] - t0) / 1e6 if redundant_at else None,
+        "residue": [left for fault in faults if fault.get("event") == "residue" for left in fault.get("left", [])],
     }
+
+
+def write_round(
+    run: Path, planned: PlannedRound, experiment: Experiment, result: RoundFacts | None = None, **more: Any
+) -> None:
+    """Write round.json: what was planned, the result, and `more` keys. If the disk is full, wait for room once."""
+    hit = {"component": experiment.component, "led": components.store_for(experiment.component)}
+    facts = cast(RoundFacts, {**asdict(planned), **hit, **(result or {}), **more})
+    with_room(run, partial(round_facts.write, run / planned.folder, facts))

@@ -35,7 +35,8 @@ from chaosblink.report.terminal import Terminal
 from chaosblink.runs import capacity, default_load, for_pytest, health_check, load_search, rates, run_folder
 from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
-from chaosblink.runs.round import run_rounds, write_round
+from chaosblink.runs.round import run_rounds
+from chaosblink.runs.round_end import write_round
 from chaosblink.runs.streams import Interlude, own_locustfile
 from chaosblink.runs.watch import FailedBaseline
 from chaosblink.system import plugins

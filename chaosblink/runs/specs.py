@@ -1,4 +1,7 @@
-"""The settings of a round's child processes: the servers, their secrets, and what to watch."""
+"""Builds the settings of the observer, and keeps the servers' addresses up to date for all child processes.
+
+The observer is the process that samples each server's role and CPU use during an experiment.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,12 @@ LOOK_EVERY_S = 1.0
 
 
 def observer(target: Target, folder: Path, focus: list[str], book: str = "", pace: int = 1) -> ObserverSpec:
-    """Return an observer's settings; `pace` is the run's factor on intervals."""
+    """Return the settings of an observer that writes into `folder`, and samples the components in `focus` most often.
+
+    `book` is the file of `address_book`, and `pace` is the factor by which a busy machine lengthens the intervals.
+    """
     places = {instance.name: target.whereabouts(instance) for instance in target.instances()}
-    added = extras.of(target)
+    platform_extras = extras.of(target)
     return ObserverSpec(
         folder=str(folder),
         focus=focus,
@@ -31,13 +37,13 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         book=book,
         agents=agents(target),
         services=target.services(),
-        ca_file=added.ca_file,
-        secrets=added.secrets,
+        ca_file=platform_extras.ca_file,
+        secrets=platform_extras.secrets,
         focus_hz=20.0 / pace,
         others_hz=1.0,
         cpu_hz=1.0 / pace,  # each sample reads every process of the machine
         run=os.getpid(),
-        background=added.background() if focus and SERVERS not in focus else [],
+        background=platform_extras.background() if focus and SERVERS not in focus else [],
         shares_cores=in_cluster(target) or target.shares_cores(),
     )
 

@@ -1,21 +1,18 @@
-"""Runs the clients that last for a whole experiment (login prober, observer, Locust), and splits their data by round.
+"""Runs the *streams*: the child processes that record throughout an experiment, and not just for one round.
 
-Writers live for one round and have their own keys. The other clients span rounds, so that the time between two rounds
-is watched too. Between two experiments, the login prober stays until the next one has started.
+They are the observer of the servers' roles, the login prober, the stock clients (ordinary client libraries with their
+own pools and retries) and Locust. They span rounds so that the time between two rounds is watched too. They write into
+one folder, and at the end `stream_sharing` gives each round its part.
 """
 
 from __future__ import annotations
 
-import json
 import os
 import sys
 import time
-from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, suppress
-from dataclasses import dataclass, replace
-from functools import partial
-from operator import itemgetter
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -24,52 +21,29 @@ from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import KNOWN, store_for
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.history import UNANSWERED, Event, FinalRead, Operation, Tail
+from chaosblink.history import Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Instance, Target
-from chaosblink.recording.clients import STOCK_PAUSE_MS
-from chaosblink.recording.files import APPLICATIONS, ARRIVALS
+from chaosblink.recording.files import APPLICATIONS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
 from chaosblink.recording.stock_writes import looked_for
 from chaosblink.runs import ledger, specs
 from chaosblink.runs.headroom import Headroom
-from chaosblink.runs.own_trouble import Lookout, with_room
+from chaosblink.runs.own_trouble import Lookout
 from chaosblink.runs.rates import HALF, Rates, of_run
-from chaosblink.runs.watch import FailedBaseline, Watch
+from chaosblink.runs.stream_sharing import RoundSpan, add_to, lines_of, share_out
+from chaosblink.runs.watch import FailedBaseline, Watch, remaining_troubles
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.system.environment import DESCRIPTION
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import until
 
 STARTS_WITHIN = 60.0
 """Seconds for a client's first operation: six times what the slowest needs on a kind cluster."""
 SETTLES_WITHIN = 60.0
 """Seconds for all clients to reach normal service; three windows of the slowest prober if that is longer."""
-LOOK_EVERY_S = 0.5
-LOCUSTFILE, OWN_REQUESTS = "own_locustfile.py", "own-requests.jsonl"
-"""The user's locustfile in a run's pod, and its requests, which become part of each round's history."""
-SOURCES = {
-    OWN_REQUESTS: ("due", "end"),
-    "history.jsonl": ("due", "end"),
-    "timeline.jsonl": ("at", "at"),
-    "logins.jsonl": ("start", "end"),
-    ARRIVALS: ("due", "end"),
-    APPLICATIONS: ("start", "end"),
-}
-"""Stream files, and the fields with each line's start and end. A line that a fault interrupts belongs to its round."""
-
-
-@dataclass(frozen=True, slots=True)
-class RoundSpan:
-    """When a round's recording begins, and when its fault was requested (monotonic ns).
-
-    It begins when the last round has recovered, or when all clients have started.
-    """
-
-    recovered_before: int
-    injecting: int
-    ended: int = 0
-    """When the next round's preparation began, which may replace a leader on purpose; 0 if there was none."""
+LOCUSTFILE = "own_locustfile.py"
+"""The name of the user's locustfile in a run's pod."""
 
 
 class Interlude:
@@ -91,7 +65,7 @@ class Interlude:
         prober.stop()
         if prober.died:
             return []
-        return [line for line in _lines(self._history) if line["end"] >= self._since]
+        return [line for line in lines_of(self._history) if line["end"] >= self._since]
 
 
 class Streams:
@@ -117,17 +91,21 @@ class Streams:
         earlier = len(list((run / experiment.name).glob("streams-*")))
         self._folder = run / experiment.name / f"streams-{earlier + 1}"
         self._clients: list[ChildProcess] = []
-        self._headroom = Headroom(self._folder / "timeline.jsonl")
+        self._headroom = Headroom(self._folder / TIMELINE)
         self._spans: dict[Path, RoundSpan] = {}
+        """The rounds so far, by their folders."""
         self._spoilt: Path | None = None
-        self._calm_since = 0
-        self._recovered: Watch | None = None
+        """The folder of the round in which one of our recorders died, or our disk was full."""
+        self._round_begins = 0
+        """When the recording of the current round began (ns)."""
+        self._last_watch: Watch | None = None
         """The last round's watch, if that round ended in normal service."""
-        self._between: list[dict[str, Any]] = []
+        self._logins_before: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
         self._logins: ChildProcess | None = None
         self._stock_file = Tail(self._folder / APPLICATIONS, from_start=True)
         self._stock: list[Operation] = []
+        """The stock clients' writes since the last round's recording began."""
         self._earlier_ids: set[str] = set()
         """The stock clients' writes before the last round. Its reads leave them out, or they would grow with each."""
         self.rates = rates or of_run(run)
@@ -147,8 +125,10 @@ class Streams:
             self._start_clients(started)
             self._running = started.pop_all()
         self.count_from_here()
-        if self._between:
-            self._between += [line for line in _lines(self._folder / "history.jsonl") if line["due"] < self._calm_since]
+        if self._logins_before:
+            self._logins_before += [
+                line for line in lines_of(self._folder / HISTORY) if line["due"] < self._round_begins
+            ]
         return self
 
     def __exit__(self, error: object, *_details: object) -> None:
@@ -156,16 +136,16 @@ class Streams:
         if trouble := self.lookout.look():
             self._end_last_round(trouble["since"])
         if self._logins and self._interlude and not error and not trouble:
-            self._interlude.begin(self._logins, self._folder / "history.jsonl", ended)
+            self._interlude.begin(self._logins, self._folder / HISTORY, ended)
             self._logins = None
         self._running.close()
         share_out(self._folder, self._spans, ended)
-        if self._spans and self._between:
+        if self._spans and self._logins_before:
             first, span = next(iter(self._spans.items()))
-            _merge(first / "history.jsonl", self._between, "due")
+            add_to(first / HISTORY, self._logins_before)
             # Those logins began before the first round's timeline, and need the machine's samples too.
-            earlier = [line for line in _lines(self._folder / "timeline.jsonl") if line["at"] < span.recovered_before]
-            _merge(first / "timeline.jsonl", [line for line in earlier if about_machine(Event(**line))], "at")
+            earlier = [line for line in lines_of(self._folder / TIMELINE) if line["at"] < span.recovered_before]
+            add_to(first / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
 
     def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
@@ -186,22 +166,22 @@ class Streams:
                 return []
             return self.watch.troubles() or self._after_effects() or self._headroom.lacking(self.watch.clients())
 
-        left = waited_in_vain(troubles, within)
+        unmet = remaining_troubles(troubles, within)
         for client in clients:
             client.check()
         self.lookout.check()
-        if left and (unwell := self.watch.troubles()):
-            raise FailedBaseline(
-                f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}"
-            )
-        return left
+        if unmet and (abnormal := self.watch.troubles()):
+            why = f"service was not normal for {within:g} s: {names(abnormal)}"
+            raise FailedBaseline(f"no fault was injected, because {why}")
+        return unmet
 
     def until_recovered(self) -> None:
         """Wait until the clients are in normal service, so that the last round's recording does not end in a hiccup."""
-        waited_in_vain(self._after_effects, self.settles_within([]))
+        remaining_troubles(self._after_effects, self.settles_within([]))
 
     def _after_effects(self) -> list[str]:
-        return self._recovered.troubles() if self._recovered and not self.lookout.look() else []
+        """Return how service has become worse again since the last round had recovered."""
+        return self._last_watch.troubles() if self._last_watch and not self.lookout.look() else []
 
     def _end_last_round(self, at: int) -> None:
         """End the last round's recording at this time (ns), unless it has an end or is spoilt."""
@@ -210,13 +190,13 @@ class Streams:
 
     def spoilt(self, folder: Path, injecting: int) -> None:
         """Keep all that was recorded of a round in spite of our own trouble, because it may prove a failure."""
-        self._spans.setdefault(folder, RoundSpan(self._calm_since, injecting))
+        self._spans.setdefault(folder, RoundSpan(self._round_begins, injecting))
         self._spoilt = folder
 
     def recovered(self, folder: Path, injecting: int, normal: bool = True) -> None:
         """End the recording of this folder's round, and begin that of the next."""
-        self._spans[folder] = RoundSpan(self._calm_since, injecting)
-        self._recovered = self.watch if normal else None
+        self._spans[folder] = RoundSpan(self._round_begins, injecting)
+        self._last_watch = self.watch if normal else None
         self.count_from_here()
 
     def read_stock_writes(
@@ -227,18 +207,19 @@ class Streams:
         A follower whose `earlier` read is incomplete stays so, and is not waited for again.
         """
         assert self.spec is not None
-        every = [stores.of(self.spec, name) for name in stores.written_to(self.spec)]
-        paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in every if store.finds_stock_writes]
-        failed = {(read.store.partition("-")[0], read.instance): read.role for read in earlier if not read.complete}
-        behind = {(kind, name) for (kind, name), role in failed.items() if _follows(kind, role)}
+        all_stores = [stores.of(self.spec, name) for name in stores.written_to(self.spec)]
+        paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in all_stores if store.finds_stock_writes]
+        behind = _followers_behind(earlier)
         servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in behind]
-        began, now = time.monotonic_ns(), replace(self.spec, paths=paths, instances=servers)
-        reads = read_all(now)
-        self._follow_stock()
-        reads = [replace(read, at=began, ids=[x for x in read.ids if x not in self._earlier_ids]) for read in reads]
+        began = time.monotonic_ns()
+        reads = read_all(replace(self.spec, paths=paths, instances=servers))
+        self._read_new_stock_writes()
+        reads = [
+            replace(read, at=began, ids=[each for each in read.ids if each not in self._earlier_ids]) for read in reads
+        ]
         return looked_for(self._stock, reads), reads
 
-    def _follow_stock(self) -> None:
+    def _read_new_stock_writes(self) -> None:
         """Read the stock clients' new operations, and keep those that `share_out` will give to the last round."""
         since = max((span.recovered_before for span in self._spans.values()), default=0)
         self._stock += (Operation(**line) for line in self._stock_file.new_lines())
@@ -250,34 +231,36 @@ class Streams:
         self.until_recovered()
         self.lookout.check()
         self._end_last_round(time.monotonic_ns())
-        self._recovered = None
+        self._last_watch = None
         prepare()
         self.count_from_here()
 
     def count_from_here(self) -> None:
         """Begin the next round's recording."""
-        probes = [self._folder / name for name in ("history.jsonl", OWN_REQUESTS)]
-        self._calm_since = time.monotonic_ns()
-        self.watch = Watch(probes, self._folder / APPLICATIONS, self._folder / "logins.jsonl")
+        probes = [self._folder / name for name in (HISTORY, OWN_REQUESTS)]
+        self._round_begins = time.monotonic_ns()
+        self.watch = Watch(probes, self._folder / APPLICATIONS, self._folder / LOAD)
 
     def _stop_logins(self) -> None:
         if self._logins:
             self._logins.stop()
 
     def _locust(self) -> tuple[list[str], dict[str, str]]:
-        log, chosen = self._folder / "logins.jsonl", self.rates
-        if chosen.arriving:
-            workers = int(chosen.given.get("workers", 0)) if chosen.load else 1
-            return locust.arriving(self._target, log, chosen.arriving, workers)
-        return locust.headless(self._target, log, chosen.users, chosen.think_s)
+        """Return the command and the environment of our own simulated users."""
+        log, rates = self._folder / LOAD, self.rates
+        if rates.arriving:
+            workers = int(rates.given.get("workers", 0)) if rates.load else 1
+            return locust.arriving(self._target, log, rates.arriving, workers)
+        return locust.headless(self._target, log, rates.users, rates.think_s)
 
     def _start_clients(self, started: ExitStack) -> None:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
 
         def start(name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> None:
-            first_line(started.enter_context(ChildProcess(name, command, self._folder / f"{name}.log", env)), output)
+            client = started.enter_context(ChildProcess(name, command, self._folder / f"{name}.log", env))
+            wait_for_first_line(client, output)
 
-        def first_line(client: ChildProcess, output: str) -> None:
+        def wait_for_first_line(client: ChildProcess, output: str) -> None:
             # The login prober shares the history with the writers, but has no part in its writes.
             self._clients.append(self.lookout.add(client, *([] if client is self._logins else [output])))
             file = self._folder / output
@@ -294,7 +277,7 @@ class Streams:
         start(
             "observer",
             [*python, "chaosblink.observer", str(observer.write(self._folder / "observer.json"))],
-            "timeline.jsonl",
+            TIMELINE,
         )
         assert self.spec is not None
         spec_file = str(self.spec.write(self._folder / "logins.json"))
@@ -303,24 +286,16 @@ class Streams:
                 "logins", [*python, "chaosblink.clients", spec_file], self._folder / "logins.log"
             )
             started.callback(self._stop_logins)
-            first_line(self._logins, "history.jsonl")
-            self._between = self._interlude.end() if self._interlude else []
+            wait_for_first_line(self._logins, HISTORY)
+            self._logins_before = self._interlude.end() if self._interlude else []
         if any(stores.of(self.spec, name).stock_clients for name in stores.written_to(self.spec)):
             start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
         if self.with_logins:
             command, env = self._locust()
-            start("locust", command, "logins.jsonl", env)
+            start("locust", command, LOAD, env)
         if locustfile := own_locustfile():
             command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)
-
-
-def waited_in_vain(troubles: Callable[[], list[str]], within: float) -> list[str]:
-    """Wait until there are no troubles; return those that remain after `within` seconds."""
-    with suppress(Timeout):
-        until(lambda: not troubles(), within, "service is normal", every=LOOK_EVERY_S)
-        return []
-    return troubles()
 
 
 def own_locustfile() -> Path | None:
@@ -329,54 +304,11 @@ def own_locustfile() -> Path | None:
     return file if file and file.exists() else None
 
 
-def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
-    """Copy the streams' lines into each round's files, from the previous recovery up to the next fault.
-
-    The calm between two faults belongs to both rounds: it shows that one recovered and that the other began healthy.
-    """
-    faults = [span.injecting for span in spans.values()]
-    cuts = [span.ended or following for span, following in zip(spans.values(), [*faults[1:], ended], strict=False)]
-    for name, (begins, ends) in SOURCES.items():
-        if not (streams / name).exists():
-            continue
-        lines = sorted(((line[begins], line[ends], _text(line)) for line in _lines(streams / name)), key=itemgetter(0))
-        for (folder, span), next_fault in zip(spans.items(), cuts, strict=True):
-            first, last = (bisect_left(lines, at, key=itemgetter(0)) for at in (span.recovered_before, next_fault))
-            chosen = [(start, text) for start, end, text in lines[first:last] if end < next_fault]
-            if name == APPLICATIONS:
-                chosen += _hanging(lines[first:last], next_fault)
-            _merge_texts(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
-
-
-def _hanging(writes: Iterable[tuple[int, int, str]], at: int) -> Iterator[tuple[int, str]]:
-    """Yield the stock clients' writes that hang at this time, cut off there. Their clients would seem to be silent."""
-    for start, end, text in writes:
-        if start + STOCK_PAUSE_MS * 1e6 < at <= end:
-            yield start, _text(json.loads(text) | {"end": at, "outcome": "unknown", "reason": UNANSWERED})
-
-
-def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:
-    _merge_texts(path, ((line[field], _text(line)) for line in added), field)
-
-
-def _merge_texts(path: Path, added: Iterable[tuple[int, str]], field: str) -> None:
-    """Sort lines into a file by their times. As texts, they take a fraction of the memory."""
-    together = sorted([*((line[field], _text(line)) for line in _lines(path)), *added], key=itemgetter(0))
-    with_room(path.parent, partial(_write, path, together))
-
-
-def _write(path: Path, lines: list[tuple[int, str]]) -> None:
-    with path.open("w") as file:
-        file.writelines(text for _, text in lines)
-
-
-def _text(line: dict[str, Any]) -> str:
-    return json.dumps(line, separators=(",", ":")) + "\n"
-
-
-def _lines(path: Path) -> Iterator[dict[str, Any]]:
-    return Tail(path, from_start=True).new_lines()
-
-
-def _follows(kind: str, role: str) -> bool:
-    return bool(role) and kind in KNOWN and KNOWN[kind].leading not in ("", role)
+def _followers_behind(reads: Iterable[FinalRead]) -> set[tuple[str, str]]:
+    """Return the component and the name of each follower that could not be read completely."""
+    roles = {(read.store.partition("-")[0], read.instance): read.role for read in reads if not read.complete}
+    return {
+        (component, name)
+        for (component, name), role in roles.items()
+        if role and component in KNOWN and KNOWN[component].leading not in ("", role)
+    }

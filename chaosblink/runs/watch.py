@@ -1,9 +1,14 @@
-"""Reads a round's recordings while they are written, and tells when its clients are in normal service."""
+"""Reads a round's recordings while they are written, and tells the run when its clients are in normal service.
+
+A client is in normal service once it has had a *window*: about 50 good operations in a row (`checkers.windows`).
+*Probers* start operations at a fixed rate. *Stock* clients and Locust's users wait for each answer.
+"""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain, count, takewhile
 from pathlib import Path
@@ -15,9 +20,12 @@ from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.outage import commonest_errors, described
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
 from chaosblink.recording.clients import Client, as_operation, gathered
+from chaosblink.waiting import Timeout, until
 
 MARGIN = 0.5
 """The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
+LOOK_EVERY_S = 0.5
+"""Seconds between two looks at the clients."""
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
 KEPT_NS = 18 * LONGEST_NS
@@ -32,15 +40,17 @@ class Watch:
     """One round's clients, judged by the same rules as their recording will be."""
 
     def __init__(self, probes: list[Path], stock: Path, load: Path) -> None:
+        """Follow the files of the probers, of the stock clients and of Locust from now on."""
         self._probe_files, self._stock_file, self._load_file = [*map(Tail, probes)], Tail(stock), Tail(load)
         self._paths: dict[str, Mapping[str, Any]] = {}
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
         self._load: list[Operation] = []
-        self.locked_out: Collection[str] = ()
+        self._ignored: Collection[str] = ()
         """The components that refuse our clients, which are therefore not waited for."""
         self._numbers = count()
-        self._begun, self._since = 0, time.monotonic_ns()
+        """Numbers Locust's requests, which have no id."""
+        self._fault_begun, self._recovery_from = 0, time.monotonic_ns()
 
     def expect(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
         """Watch these paths of round.json; the round's writers are about to append to `history`."""
@@ -49,23 +59,27 @@ class Watch:
 
     def forget(self, paths: list[str]) -> None:
         """Stop watching the writers, which have these paths."""
-        self.clients()
+        self.clients()  # reads their last lines
         self._paths = {path: stated for path, stated in self._paths.items() if path not in paths}
         self._probes = [op for op in self._probes if op.path not in paths]
         self._probe_files.pop()
 
+    def ignore(self, components: Collection[str]) -> None:
+        """Stop waiting for the clients of these components."""
+        self._ignored = components
+
     def hit(self, begun: int, since: int) -> None:
         """Note that a fault was asked for at `begun`, and that a recovery counts from `since` (ns)."""
-        self._begun, self._since = begun, since
+        self._fault_begun, self._recovery_from = begun, since
 
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
         clients, now = self.clients(), time.monotonic_ns()
-        found = [why for client in clients if (why := _not_clean(client, self._since, now))]
-        if found or not self._begun or not latency:
+        found = [why for client in clients if (why := _lacks_a_window(client, self._recovery_from, now))]
+        if found or not self._fault_begun or not latency:
             return found
-        calm = service.calm_since(clients, self._since)
-        return [str(fact) for client in clients if (fact := service.abnormal(client, self._begun, calm, MARGIN))]
+        calm = service.calm_since(clients, self._recovery_from)
+        return [str(fact) for client in clients if (fact := service.abnormal(client, self._fault_begun, calm, MARGIN))]
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
@@ -73,19 +87,19 @@ class Watch:
 
     def doubts(self, calm: int) -> list[str]:
         """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""
-        return relapses.doubts(self.clients(), self._begun, calm)
+        return relapses.doubts(self.clients(), self._fault_begun, calm)
 
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
         """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""
         clients, now = self.clients(), time.monotonic_ns()
-        return [why for client in clients if (why := _not_clean(_without(victims, client), since, now))]
+        return [why for client in clients if (why := _lacks_a_window(_discounting(victims, client), since, now))]
 
     def clients(self) -> list[Client]:
         """Read the new operations, and return every client that is waited for."""
-        old = time.monotonic_ns() - KEPT_NS if self._begun else 0
+        too_old = time.monotonic_ns() - KEPT_NS if self._fault_begun else 0
 
         def needed(op: Operation) -> bool:
-            return not self._begun < op.end < old
+            return not self._fault_begun < op.end < too_old
 
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
         stock = (Operation(**line) for line in self._stock_file.new_lines())
@@ -94,10 +108,18 @@ class Watch:
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
         clients = gathered(self._paths, self._probes, self._stock, self._load).values()
-        return [each for each in clients if store_of(each.path).partition("-")[0] not in self.locked_out]
+        return [each for each in clients if store_of(each.path).partition("-")[0] not in self._ignored]
 
 
-def _without(victims: Collection[str], client: Client) -> Client:
+def remaining_troubles(troubles: Callable[[], list[str]], within: float) -> list[str]:
+    """Wait until `troubles` returns none, and return those that remain after `within` seconds."""
+    with suppress(Timeout):
+        until(lambda: not troubles(), within, "service is normal", every=LOOK_EVERY_S)
+        return []
+    return troubles()
+
+
+def _discounting(victims: Collection[str], client: Client) -> Client:
     """Mark the writes that a victim acknowledged as bad. A leader that is cut off may still acknowledge writes."""
 
     def judged(op: Operation) -> Operation:
@@ -107,7 +129,7 @@ def _without(victims: Collection[str], client: Client) -> Client:
     return replace(client, operations=[judged(op) for op in client.operations])
 
 
-def _not_clean(client: Client, since: int, now: int) -> str:
+def _lacks_a_window(client: Client, since: int, now: int) -> str:
     """Return why a client has had no full window of good operations since `since`; empty if it has had one."""
     operations = [op for op in client.operations if op.start > since]
     quiet_ms = client.pause_ms or LAG_MS + 2 * client.interval_ms

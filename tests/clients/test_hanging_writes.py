@@ -10,7 +10,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.history import UNANSWERED, Operation, read_operations, write_lines
 from chaosblink.judgement.checkers import unaided
 from chaosblink.recording.files import APPLICATIONS
-from chaosblink.runs.streams import RoundSpan, share_out
+from chaosblink.runs.stream_sharing import RoundSpan, share_out
 from tests.support.synthetic_history import T0, a_round, around, history
 from tests.support.synthetic_scenarios import SECOND
 

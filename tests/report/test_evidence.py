@@ -10,6 +10,7 @@ from chaosblink.components.advice import Failure
 from chaosblink.history import STATES, Event, WallClock, write_lines
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
+from chaosblink.recording import traits
 from chaosblink.report.diagnosis.likely_settings import advice_for, evidence_of
 from chaosblink.report.overview.fault_row import about_disk, about_lag
 from chaosblink.report.rounds.figures import figures
@@ -57,7 +58,7 @@ def test_replication_is_not_blamed_for_other_losses(writes, events, stores, inst
 @pytest.mark.parametrize(("fault", "waited", "named"), [("pause", 21, True), ("pause", 9, False), ("kill", 21, False)])
 def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(fault, waited, named):
     recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD])
+    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD], **traits.for_timeline(fault))
     recorded.applications = [replace(write(waited, path="postgresql/pool"), start=T0, outcome="fail")]
     assert ("open connections of pool waited for the old leader" in told(recorded)) == named
 
@@ -65,7 +66,7 @@ def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(
 @pytest.mark.parametrize("fault", ["node-pause", "node-isolate"])
 def test_a_proxy_on_a_lost_node_is_not_asked_to_close_connections(fault):
     recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD, "edge-0"])
+    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD, "edge-0"], **traits.for_timeline(fault))
     recorded.applications = [replace(write(21, path="postgresql/pool"), start=T0, outcome="unknown")]
     assert "pool waited for the lost node. Give the clients a deadline" in told(recorded)
     assert "on-marked-down" not in told(recorded)
@@ -100,7 +101,7 @@ def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication(
 
 def killed(*lost):
     recorded = losing([*lost], FAILOVER)
-    recorded.faults("bitten")[0].data.update(fault="kill", victims=[OLD])
+    recorded.faults("bitten")[0].data.update(fault="kill", victims=[OLD], **traits.for_timeline("kill"))
     return figures(recorded)
 
 

@@ -11,6 +11,7 @@ from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.products.postgresql.waits import of_patroni
 from chaosblink.publish.earlier import snapshot_of
 from chaosblink.publish.outputs import render
+from chaosblink.recording import traits
 from chaosblink.report.diagnosis.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.overview import summary
 from chaosblink.report.rounds.figures import figures
@@ -33,7 +34,9 @@ def said(leader=9, fresh=25, pool=0, *, waits=(TTL, CHECKS), fault="kill", by="p
     events += [role(1000 * leader + 2, by, "primary"), role(1000 * fresh + 8000, by, "primary")] if leader else []
     events += [Event(T0 + undone * SECOND, "fault", {"event": "reverted"})] if undone else []
     recorded = a_round(writes, events, waits=[asdict(each) for each in waits], **more.get("settings", {}))
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=recorded.settings["victims"])
+    recorded.faults("bitten")[0].data.update(
+        fault=fault, victims=recorded.settings["victims"], **traits.for_timeline(fault)
+    )
     recorded.patient, recorded.applications = more.get("patient", []), more.get("stock", [])
     return explained(downtimes([], [figures(recorded)])[0])[0]
 

@@ -7,6 +7,7 @@ import pytest
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers import outage
+from chaosblink.recording import traits
 from chaosblink.report.console import _cell
 from chaosblink.report.diagnosis.causes import diagnose
 from chaosblink.report.overview import answers
@@ -22,7 +23,7 @@ def round_of(pattern, roles=(), fault="kill", victim="identity-0", **settings):
     settings |= {"component": "identity", "victims": [victim], "paths": {"login": {"interval_ms": 400}}}
     operations = [replace(op, op="login", server="") for op in around([*pattern, ("ok", 20)], "login", 400)]
     recorded = a_round(operations, events, **settings)
-    recorded.faults("bitten")[0].data.update(fault=fault, victims=[victim])
+    recorded.faults("bitten")[0].data.update(fault=fault, victims=[victim], **traits.for_timeline(fault))
     return recorded
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from chaosblink.history import MACHINE, OWN_LOAD, Event, write_lines
 from chaosblink.runs import headroom, streams, watch
-from chaosblink.runs.round import timed_from_its_end
+from chaosblink.runs.hold import timed_from_its_end
 from tests.support.fake_target import fake_target
 from tests.support.synthetic_history import T0, history
 from tests.support.synthetic_scenarios import MS, SECOND

@@ -10,7 +10,8 @@ from types import SimpleNamespace
 
 from chaosblink.history import FinalRead, Operation, write_lines
 from chaosblink.recording.files import APPLICATIONS
-from chaosblink.runs.streams import RoundSpan, Streams, share_out
+from chaosblink.runs.stream_sharing import RoundSpan, share_out
+from chaosblink.runs.streams import Streams
 from tests.support.fake_target import fake_target
 
 

@@ -6,12 +6,13 @@ import json
 import os
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from chaosblink.experiments import experiment
-from chaosblink.runs import round
+from chaosblink.runs import round_toolkit
 from chaosblink.system.child_process import ChildProcess
 
 SECRET = "correct-horse-battery"
@@ -52,21 +53,21 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     folder = tmp_path / "round"
     folder.mkdir()
     started: list[tuple[list[str], dict[str, str]]] = []
-    monkeypatch.setattr(round, "ChildProcess", lambda _name, command, _log, env, **_: started.append((command, env)))
-    under_way: Any = object.__new__(round.RoundUnderWay)
-    under_way._folder = under_way._logs = folder
-    under_way._go = folder / "go"
-    under_way._experiment = experiment.find(str(tmp_path / "mine.json"))
-    under_way._planned = under_way._target = type("Any", (), {"name": "not-there", "seed": 1, "set": 1})
-    under_way._toolkit(weakened=False)
+    monkeypatch.setattr(
+        round_toolkit, "ChildProcess", lambda _name, command, _log, env, **_: started.append((command, env))
+    )
+    (folder / "logs").mkdir()
+    planned: Any = SimpleNamespace(seed=1, set=1)
+    round_toolkit.start("not-there", experiment.find(str(tmp_path / "mine.json")), planned, folder, weakened=False)
     [(command, environment)] = started
     callers = {**os.environ, "HOME": str(tmp_path), "PYTHONPATH": str(tmp_path), "CHAOSBLINK_STATE": str(tmp_path)}
     done = subprocess.run(command, env={**callers, **environment}, capture_output=True, text=True, check=False)
     journal = json.loads((folder / "journal.json").read_text())
     assert journal["status"] == "interrupted"
     assert journal["rollbacks"][0]["output"]["stdout"] == "it was ***\n"
-    assert "Running: ['/" in (folder / "chaostoolkit.log").read_text()
-    written = {path.name: path.read_text() for path in folder.iterdir()} | {"its output": done.stdout + done.stderr}
+    assert "Running: ['/" in (folder / "logs/chaostoolkit.log").read_text()
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    written = {path.name: path.read_text() for path in files} | {"its output": done.stdout + done.stderr}
     assert [name for name, text in written.items() if SECRET in text] == []
     assert not (tmp_path / "told").exists()
     assert (tmp_path / "configured").read_text() == f"{SECRET}-too"

@@ -23,7 +23,7 @@ from chaosblink.history import read_operations
 from chaosblink.injection.journal import awaited
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.kubernetes import names
-from chaosblink.runs.round import GO_FILE
+from chaosblink.recording.files import GO_FILE
 from chaosblink.system.locations import RUNS
 from chaosblink.waiting import until
 from tests.support.described import cluster

@@ -1,0 +1,109 @@
+"""Chooses the paths that a round probes, and starts the process that writes on them.
+
+A path is one client's route to one store, such as `vault/fresh`. The paths *in focus* lead to the component under
+fault, and time its outage. The *bystanders* show that other stores go on. *Patient* paths have no deadline, and look
+for lost writes and second leaders.
+"""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from chaosblink.clients import extras, stores, workload
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.experiments import storm_plan
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.plan import PlannedRound
+from chaosblink.history import OWN_LOAD
+from chaosblink.instances import one_line
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.recording.files import LOGS, WORKLOAD
+from chaosblink.recording.round_facts import PathFacts, RoundFacts
+from chaosblink.runs.streams import Streams, own_locustfile
+from chaosblink.system.child_process import ChildProcess
+
+
+@dataclass(frozen=True, slots=True)
+class RoundClients:
+    """The writers of one round."""
+
+    spec: Spec
+    """Their settings, with the paths of all three kinds."""
+    focus: list[PathSpec]
+    bystanders: list[PathSpec]
+    patient: list[PathSpec]
+
+    @property
+    def timed(self) -> list[PathSpec]:
+        """The paths whose operations have a deadline."""
+        return self.focus + self.bystanders
+
+    @property
+    def stores(self) -> list[str]:
+        """The names of the stores that they write to."""
+        return stores.written_to(self.spec)
+
+
+def choose(target: Target, run: Path, experiment: Experiment, planned: PlannedRound, streams: Streams) -> RoundClients:
+    """Return the writers for a round, at the run's rates."""
+    run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
+    spec = workload.clients(target, run_id, run / planned.folder, [], streams.book, experiment.redis_wait)
+
+    focus = extras.of(target).focus_paths(experiment.component, experiment.takes_a_node)
+    focus = focus or workload.focus_paths(experiment.component, planned.set)
+    if experiment.component == SERVERS:
+        focus = workload.every_stores_paths(spec) or workload.own_paths(spec)
+    bystanders = workload.bystander_paths(focus, experiment.also_used, stores.written_to(spec))
+    users_own = [path for path in workload.own_paths(spec) if path not in focus]
+    patient = storm_plan.patient_paths(spec) if experiment.storm_s else workload.patient_paths(spec, focus)
+
+    def usable(paths: list[PathSpec]) -> list[PathSpec]:
+        return streams.rates.applied(workload.allowed(spec, paths))
+
+    focus, bystanders, patient = usable(focus), usable(bystanders + users_own), usable(patient)
+    return RoundClients(replace(spec, paths=focus + bystanders + patient), focus, bystanders, patient)
+
+
+def facts(clients: RoundClients, streams: Streams) -> RoundFacts:
+    """Return the keys of round.json that describe these writers, and the clients that span all rounds."""
+    rates = streams.rates
+    return RoundFacts(
+        paths=_path_facts(clients, streams),
+        patient_paths=[path.path for path in clients.patient],
+        under_load=streams.with_logins,
+        load=rates.stated,
+        offered=rates.per_second,
+        locust_rate=rates.arriving if streams.with_logins else 0,
+        pace=rates.pace,
+        one_set=all(name.partition("-")[2] in ("", "1") for name in clients.stores),
+    )
+
+
+def _path_facts(clients: RoundClients, streams: Streams) -> dict[str, PathFacts]:
+    in_focus = {path.path for path in clients.focus} or {"login"}
+    logins = streams.rates.applied(workload.login_paths(clients.spec))
+    own_load = [PathSpec(OWN_LOAD, 0, workload.LOGIN_DEADLINE)] if own_locustfile() else []
+    return {
+        path.path: PathFacts(
+            interval_ms=path.interval_ms,
+            deadline_ms=path.deadline_ms,
+            limit_ms=path.limit_ms or path.deadline_ms,
+            focus=path.path in in_focus,
+        )
+        for path in (*clients.timed, *logins, *own_load)
+    }
+
+
+def start_writers(clients: RoundClients, folder: Path) -> ChildProcess:
+    """Start the writers of the round in `folder`."""
+    spec = clients.spec
+    try:
+        aliases = [alias for name in clients.stores for alias in stores.of(spec, name).aliases()]
+    except Exception as error:  # client libraries raise their own types
+        raise PlatformError(f"the servers' other addresses are unknown: {one_line(error)}") from None
+    spec_file = replace(spec, instances=[*spec.instances, *aliases]).write(folder / WORKLOAD)
+    command = [sys.executable, "-m", "chaosblink.clients", str(spec_file)]
+    return ChildProcess("writers", command, folder / LOGS / "writers.log")

@@ -1,0 +1,72 @@
+"""Runs a round's experiment in the Chaos Toolkit, which injects the fault and undoes it.
+
+The toolkit starts before the clients are ready, because its imports take seconds of CPU. Our control then delays the
+experiment's method until the run creates the file GO_FILE in the round's folder.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+from chaosblink.experiments.experiment import Experiment
+from chaosblink.experiments.experiment_environment import for_commands
+from chaosblink.experiments.plan import PlannedRound
+from chaosblink.history import NOTHING_DONE, read_events
+from chaosblink.injection.journal import GO
+from chaosblink.platforms import PlatformError
+from chaosblink.recording.files import EXPERIMENT, GO_FILE, JOURNAL, LOGS, TIMELINE
+from chaosblink.system.child_process import ChildProcess, what_went_wrong
+
+_OUTPUT = "chaos.log"
+"""Among a round's logs: what the toolkit has printed."""
+
+
+class FaultTimes(NamedTuple):
+    """When a round's first fault was requested, and when it was proven to have taken effect (monotonic ns)."""
+
+    injecting: int
+    bitten: int
+
+
+def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: Path, weakened: bool) -> ChildProcess:
+    """Start the toolkit for the round in `folder`.
+
+    With `weakened`, the steady state is not checked before the fault. The checkers judge a deviation from it.
+    """
+    environment = {
+        **for_commands(),
+        GO: str(folder / GO_FILE),
+        "CHAOSBLINK_PLATFORM": platform,
+        "CHAOSBLINK_ROUND": str(folder),
+        "CHAOSBLINK_SEED": str(planned.seed),
+        "CHAOSBLINK_SET": str(planned.set),
+    }
+    command = [sys.executable, "-m", "chaostoolkit", "--no-version-check"]
+    command += ["--settings", os.devnull]  # the user's settings may send notifications
+    command += ["--log-file", str(folder / LOGS / "chaostoolkit.log"), "run"]
+    command += ["--journal-path", str(folder / JOURNAL)]
+    command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
+    command += [str(experiment.write(folder / EXPERIMENT))]
+    return ChildProcess("chaos toolkit", command, folder / LOGS / _OUTPUT, environment, may_exit=True)
+
+
+def check_waiting(toolkit: ChildProcess) -> None:
+    """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
+    if toolkit.ended:
+        reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition(NOTHING_DONE)[2]
+        raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
+
+
+def fault_times(folder: Path) -> FaultTimes:
+    """Return the times of the fault in a round's timeline; PlatformError if no fault took effect."""
+    first: dict[str, int] = {}
+    for event in read_events(folder / TIMELINE):
+        if event.kind == "fault":
+            first.setdefault(event.data["event"], event.at)
+    if "bitten" not in first:
+        reason = what_went_wrong((folder / LOGS / _OUTPUT).read_text(errors="replace"))
+        raise PlatformError(f"no fault was injected; the Chaos Toolkit said: {reason}")
+    return FaultTimes(first.get("injecting", first["bitten"]), first["bitten"])
