@@ -7,15 +7,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from blinkchamber.promised import on_stand_in
-from chaosblink.publish.outputs import write_page
 from chaosblink.recording.files import RUN, read_object
+from chaosblink.report.page import write_page
 from chaosblink.report.terminal import plain
-from chaosblink.report.verdict_view import SYMBOLS, counted
+from chaosblink.report.wording import SYMBOLS, counted
 from chaosblink.system import text_files
 from nightly import nights, rules
 from nightly.nights import Night
 from nightly.parts import PARTS, PLATFORM, QUESTIONS, Experiments
-from nightly.recorded import Cell, tested_in
+from nightly.recorded import GateFigure, tested_in
 from nightly.results import Result, stored
 from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, worst
 
@@ -29,7 +29,7 @@ _COLUMNS = ("Time without writes", "Time without logins", "Data lost")
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class AnsweredQuestion:
     """One of the two questions, and the results of its parts."""
 
     question: str
@@ -48,7 +48,7 @@ class Summary:
     result: str
     exit_code: int
     about: str
-    answers: list[Answer]
+    answers: list[AnsweredQuestion]
     format: int = 1
 
 
@@ -58,7 +58,7 @@ class _Row:
 
     title: str
     rounds: int
-    cells: list[tuple[Cell, list[str]]]
+    cells: list[tuple[GateFigure, list[str]]]
 
 
 def write(night: Night, results: dict[str, Result]) -> Summary:
@@ -91,7 +91,7 @@ def details(result: Result) -> list[str]:
     return lines
 
 
-def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
+def _answer(night: Night, question: str, results: dict[str, Result]) -> AnsweredQuestion:
     own = {name: result for name, result in results.items() if PARTS[name].question == question}
     needed = [name for name, part in PARTS.items() if part.question == question and (name in own or not part.group)]
     words = {name: result.word for name, result in own.items()}
@@ -113,7 +113,7 @@ def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
     answer = answers[rules.reply(words, needed, is_short=is_short, on_stand_in="gate" in stand_ins)]
     group = _ON_STAND_IN if "gate" in stand_ins else question
     tested = _tested(night, own) if question == PLATFORM else []
-    return Answer(QUESTIONS[question], answer, own, group if is_whole else "", tested)
+    return AnsweredQuestion(QUESTIONS[question], answer, own, group if is_whole else "", tested)
 
 
 def _ran_on_stand_in(night: Night, name: str, result: Result) -> bool:
@@ -190,6 +190,6 @@ def _markdown(summary: Summary, tables: dict[str, list[_Row]], limits: dict[str,
         yield from (f"- {plain(line)}" for line in lines)
 
 
-def _cell(cell: Cell, before: list[str]) -> str:
+def _cell(cell: GateFigure, before: list[str]) -> str:
     notes = [cell.limit, *cell.remarks, f"before: {' · '.join(before)}" if before else ""]
     return plain(f"{SYMBOLS[cell.verdict]} {'; '.join(filter(None, [cell.measured, *notes]))}")

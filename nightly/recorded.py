@@ -10,28 +10,28 @@ from pathlib import Path
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish import signing
-from chaosblink.publish.combining import SUITES
 from chaosblink.publish.earlier import snapshot_of
 from chaosblink.recording import run_facts
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.snapshot import GENERATED_VALUES
+from chaosblink.recording.verdicts import SUITES
 from chaosblink.report import conditions
 from chaosblink.report.overview import summary
 from chaosblink.report.overview.view import cell
-from chaosblink.report.verdict_view import read_rows
 from chaosblink.system.redaction import SECRET_ARGUMENT
 from nightly import rules
 from nightly.nights import Night
 from nightly.parts import Experiments
-from nightly.rules import Rule, Scope
+from nightly.rules import Criterion, Scope
 
 _PACE, _VAULT, _ZITADEL = "rates.pace", "vault.product", "zitadel.program"
 """The values that the night sets itself."""
 
 
 @dataclass(frozen=True, slots=True)
-class Cell:
+class GateFigure:
     """One figure of a fault, as its report words it."""
 
     measured: str
@@ -42,11 +42,11 @@ class Cell:
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class GateFault:
     """An experiment's row on the page: its outage, logins and loss."""
 
     title: str
-    cells: list[Cell]
+    cells: list[GateFigure]
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,18 +56,19 @@ class Recorded:
     commit: str
     rounds: dict[str, int]
     load: float
-    faults: dict[str, Fault]
+    faults: dict[str, GateFault]
     stand_ins: dict[str, str]
     changed_values: list[str]
 
 
-def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[Rule, str]]:
+def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[Criterion, str]]:
     """Return what a report has recorded, and why it is less than the night asked for."""
     run = read_run(report)
     asked, found = _asked(night, part, run), _scope(run)
     faults = {
-        each.experiment: Fault(
-            each.title, [Cell(*cell(one), one.verdict, one.remarks) for one in (each.writes, each.logins, each.data)]
+        each.experiment: GateFault(
+            each.title,
+            [GateFigure(*cell(one), one.verdict, one.remarks) for one in (each.writes, each.logins, each.data)],
         )
         for each in (summary.read(report).faults if part.is_gate else ())
     }
@@ -79,13 +80,13 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
 def tested_in(run: Path) -> str:
     """Return the words beside a run's verdict on what it tested; empty if it has none or cannot be read."""
     try:
-        return conditions._tested(run_facts.read(run))
+        return conditions.tested(run_facts.read(run))
     except PlatformError:
         return ""
 
 
 def _scope(run: Run) -> Scope:
-    signed = signing.completed(signing._scope(read_rows(run.folder, [])), run.folder)
+    signed = signing.completed(signing.scope_of(verdicts_of(run.folder, [])), run.folder)
     return Scope(
         commit=str(run.facts.get("commit")),
         subject=signed.subject,
@@ -125,14 +126,14 @@ def _changed_values(found: Scope) -> Iterator[str]:
             yield f"{name}=..." if SECRET_ARGUMENT.search(f"{name}={value}") else f"{name}={value}"
 
 
-def _why(rule: Rule, short: list[str], asked: Scope, found: Scope) -> str:
+def _why(rule: Criterion, short: list[str], asked: Scope, found: Scope) -> str:
     ours, theirs = (asked.commit, found.commit) if "commit" in short else (asked.subject, found.subject)
     rounds = [f"{name} has {found.rounds.get(name, 0)} of {asked.rounds.get(name)}" for name in short]
     return {
-        Rule.SAME_CODE: f"Its runs tested {theirs or 'no stated version'}, but the night tests {ours or 'none'}.",
-        Rule.SAME_VALUES: f"Its runs had other values than the night: {names(short)}.",
-        Rule.ALL_ROUNDS: f"Rounds are missing: {names(rounds)}.",
-        Rule.FULL_LOAD: f"A run had {found.load:g} of {asked.load:g} requests a second.",
-        Rule.STRICT: "A run was not strict.",
-        Rule.CONFORMANCE_RAN: "Conformance tests that apply to this platform did not run.",
+        Criterion.SAME_CODE: f"Its runs tested {theirs or 'no stated version'}, but the night tests {ours or 'none'}.",
+        Criterion.SAME_VALUES: f"Its runs had other values than the night: {names(short)}.",
+        Criterion.ALL_ROUNDS: f"Rounds are missing: {names(rounds)}.",
+        Criterion.FULL_LOAD: f"A run had {found.load:g} of {asked.load:g} requests a second.",
+        Criterion.STRICT: "A run was not strict.",
+        Criterion.CONFORMANCE_RAN: "Conformance tests that apply to this platform did not run.",
     }[rule]

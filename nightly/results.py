@@ -13,20 +13,19 @@ from typing import Any
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.judgement.impact.rulings import FAIL, key, word_of
-from chaosblink.publish.combining import SUITES
 from chaosblink.publish.night import evidence_of
-from chaosblink.recording.files import RUN
-from chaosblink.report import comparison_view, highest_load
+from chaosblink.recording.files import RUN, SUMMARY
+from chaosblink.recording.verdicts import FAIL, SUITES, Verdict
+from chaosblink.report import comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
-from chaosblink.report.verdict_view import WORDS, Row, sentence
+from chaosblink.report.wording import WORDS, sentence
 from chaosblink.signoff import comparison, gate
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly import baselines, nights, recorded, rules, steps
 from nightly.nights import REPORT, Night
 from nightly.parts import CHAOSBLINK, Experiments, Part, Search
 from nightly.recorded import Recorded
-from nightly.rules import CODES, PASSED, Rule
+from nightly.rules import CODES, PASSED, Criterion
 from nightly.steps import ENDED, INTERRUPTED, LOG, TIMED_OUT, Ended
 
 _COMBINED_WITHIN_S = 5400
@@ -46,15 +45,15 @@ class Result:
     recorded: Recorded | None = None
     known: list[str] = field(default_factory=list)
     """A sentence on each failure that `--known` lets pass."""
-    unmet: dict[Rule, str] = field(default_factory=dict)
+    unmet: dict[Criterion, str] = field(default_factory=dict)
     """The rules for which `sign` needs a waiver, besides the promises of the report."""
     evidence: dict[str, str] = field(default_factory=dict)
     """The digests that show whether a step or the report has changed since."""
 
-    def add(self, rule: Rule, why: str) -> None:
+    def add(self, rule: Criterion, why: str) -> None:
         """Note a rule that is not met. That can only make the result worse."""
         self.word = rules.worst([self.word, rules.word_for(rule)])
-        if rule not in (Rule.PROMISES_KEPT, Rule.PROMISES_JUDGED):
+        if rule not in (Criterion.PROMISES_KEPT, Criterion.PROMISES_JUDGED):
             self.unmet.setdefault(rule, why)
         if why not in self.said:
             self.said.append(why)
@@ -87,8 +86,8 @@ def so_far(night: Night, part: Part) -> Result:
     result = _of_steps(night, part, _ends(night, part))
     for run in _runs(night.folder / part.name) if isinstance(part, Experiments) else ():
         _add_failures(result, decide(run))
-    if Rule.STEPS_END not in result.unmet:
-        result.add(Rule.STEPS_END, "Its steps have not been judged.")
+    if Criterion.STEPS_END not in result.unmet:
+        result.add(Criterion.STEPS_END, "Its steps have not been judged.")
     return result
 
 
@@ -104,11 +103,11 @@ def concluded(night: Night, part: Part) -> Result:
         if search := _search(night, part):
             result.said.insert(0, " ".join(search.sentences()))
     except PlatformError as error:
-        result.add(Rule.STEPS_END, str(error))
+        result.add(Criterion.STEPS_END, str(error))
     try:
         _compare(night, part, result)
     except PlatformError as error:
-        result.add(Rule.COMPARABLE, f"It was not compared: {error}")
+        result.add(Criterion.COMPARABLE, f"It was not compared: {error}")
     result.seconds += round(time.monotonic() - began, 1)
     result.evidence = evidence_of(night.folder / part.name)
     if all(ends.values()):
@@ -127,13 +126,15 @@ def _of_steps(night: Night, part: Part, ends: dict[Path, Ended | None]) -> Resul
         if ended:
             _add_step(night, part, folder, ended, result)
     if missing := list(ends.values()).count(None):
-        result.add(Rule.STEPS_END, f"{missing} of {len(ends)} steps did not end" if len(ends) > 1 else "it did not end")
+        result.add(
+            Criterion.STEPS_END, f"{missing} of {len(ends)} steps did not end" if len(ends) > 1 else "it did not end"
+        )
     for file in sorted(home.glob(f"*/{LOG}")):
         result.links[f"log of {file.parent.name}"] = str(file.relative_to(night.folder))
     if isinstance(part, Experiments):
         for run in _runs(home, f"{INTERRUPTED}-*"):  # a second attempt must not hide a failure
-            for row in (row for row in _failing(decide(run)) if word_of(row) == FAIL and row["experiment"]):
-                result.add(Rule.STEPS_PASS, f"Before an interruption, {_worded(row)}")
+            for row in (row for row in _failing(decide(run)) if row.verdict == FAIL and row.experiment):
+                result.add(Criterion.STEPS_PASS, f"Before an interruption, {_worded(row)}")
     else:
         pages = sorted(home.glob("step-*/*/index.html"))
         result.links |= {page.parent.name: str(page.relative_to(night.folder)) for page in pages}
@@ -147,14 +148,14 @@ def _add_step(night: Night, part: Part, folder: Path, ended: Ended, result: Resu
     if ended.tested != night.plan.tested and (
         ended.tested or not isinstance(part, Experiments)
     ):  # a run states its own
-        result.add(Rule.SAME_CODE, f"{folder.name} ran with other code or options than this night.")
+        result.add(Criterion.SAME_CODE, f"{folder.name} ran with other code or options than this night.")
     if isinstance(part, Experiments):  # the combined report decides, unless something else went wrong
         if ended.code != 0 and ended.code not in [decide(run).code for run in _runs(folder.parent, folder.name)]:
-            result.add(Rule.STEPS_END, why)
+            result.add(Criterion.STEPS_END, why)
     elif ended.code is None or (isinstance(part, Search) and ended.code not in (0, 1)):
-        result.add(Rule.STEPS_END, why)
+        result.add(Criterion.STEPS_END, why)
     elif ended.code:  # make exits with 2 for any failure
-        result.add(Rule.STEPS_PASS, why)
+        result.add(Criterion.STEPS_PASS, why)
     elif ended.said:
         result.said.append(ended.said)
 
@@ -163,17 +164,17 @@ def _runs(home: Path, folders: str = "step-*") -> list[Path]:
     return [file.parent for file in sorted(home.glob(f"{folders}/*/{RUN}"))]
 
 
-def _failing(outcome: Outcome) -> list[Row]:
-    return [row for row in outcome.rows if key(row) in outcome.failing]
+def _failing(outcome: Outcome) -> list[Verdict]:
+    return [row for row in outcome.verdicts if row.key in outcome.failing]
 
 
-def _worded(row: Row) -> str:
-    return f"{row['experiment'] or 'the run'}: “{sentence(row)}” ({WORDS[word_of(row)]}): {row['why']}"
+def _worded(row: Verdict) -> str:
+    return f"{row.experiment or 'the run'}: “{sentence(row)}” ({WORDS[row.verdict]}): {row.why}"
 
 
 def _add_failures(result: Result, outcome: Outcome) -> None:
     for row in _failing(outcome):
-        result.add(rules.of_verdict(word_of(row)), _worded(row))
+        result.add(rules.of_verdict(row.verdict), _worded(row))
 
 
 def _combine(night: Night, part: Experiments, result: Result) -> None:
@@ -186,7 +187,7 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
     shutil.rmtree(report, ignore_errors=True)
     code = steps.call([*CHAOSBLINK, "combine", *runs, *_options(night, part)], log, _COMBINED_WITHIN_S)
     result.links["log of the report"] = f"{part.name}/{LOG}"
-    if not (report / summary.FILE).exists() or code != (outcome := decide(report)).code:
+    if not (report / SUMMARY).exists() or code != (outcome := decide(report)).code:
         for run in _runs(home):
             _add_failures(result, decide(run))
         raise PlatformError(steps.error_in(log) or f"its runs could not be combined (exit code {code})")
@@ -194,13 +195,13 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
     result.links = {REPORT: f"{part.name}/{REPORT}/index.html"} | result.links
     result.said += filter(None, [f"{told.verdict}: {told.sentence}", told.comparison])
     result.not_run += [f"{'; '.join(what)}: {why}" for why, what in (told.not_run | told.skipped_tests).items()]
-    result.known = [f"{name}: {why}" for name, why in outcome.let_pass.items()]
+    result.known = [f"{name}: {why}" for name, why in outcome_words.excuses(outcome).items()]
     result.recorded, unmet = recorded.read(night, part, report)
     for rule, why in unmet.items():
         result.add(rule, why)
     _add_failures(result, outcome)
-    result.said += outcome.warnings
-    if f"/{Rule.NOTHING_IS_WORSE}" in outcome.failing:
+    result.said += outcome_words.warnings(outcome)
+    if f"/{Criterion.NOTHING_IS_WORSE}" in outcome.failing:
         result.said.append(f"If that is deliberate, replace the baseline in reports/{baselines.fixed(part.name).name}.")
     if part.has_conformance(night.size):
         steps.call([sys.executable, "-m", "selftest.defects.false_alarms", *runs], log, _COMBINED_WITHIN_S)
@@ -254,9 +255,9 @@ def _compare_figures(night: Night, last: Night, part: Experiments, result: Resul
     compared = gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
     if worse := [each.key for each in compared.of(comparison.WORSE)]:
-        rule, why = Rule.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."
+        rule, why = Criterion.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."
     elif compared.obstacle:
-        rule, why = Rule.COMPARABLE, f"Not comparable with the night {last.folder.name}: {compared.obstacle}."
+        rule, why = Criterion.COMPARABLE, f"Not comparable with the night {last.folder.name}: {compared.obstacle}."
     else:
         return
     result.add(rule, why)

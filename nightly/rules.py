@@ -11,7 +11,7 @@ CODES = {FAILED: 1, INCOMPLETE: 2, PASSED: 0}
 """The exit code of each result, the worst first."""
 
 
-class Rule(StrEnum):
+class Criterion(StrEnum):
     """What a part must meet to pass. The value names it in a waiver."""
 
     STEPS_END = "steps-end"
@@ -28,9 +28,9 @@ class Rule(StrEnum):
     COMPARABLE = "comparable"
 
 
-_FAILING = frozenset({Rule.STEPS_PASS, Rule.PROMISES_KEPT, Rule.NOTHING_IS_WORSE})
+_FAILING = frozenset({Criterion.STEPS_PASS, Criterion.PROMISES_KEPT, Criterion.NOTHING_IS_WORSE})
 """These show a fault of the platform. If another rule is not met, the night merely cannot tell."""
-_OF_FINDINGS = _FAILING | {Rule.PROMISES_JUDGED, Rule.COMPARABLE}
+_OF_FINDINGS = _FAILING | {Criterion.PROMISES_JUDGED, Criterion.COMPARABLE}
 """These are about what a part found. The others are about what it tested."""
 
 
@@ -48,31 +48,31 @@ class Scope:
     conformance: bool = False
 
 
-def out_of_scope(asked: Scope, recorded: Scope) -> dict[Rule, list[str]]:
+def out_of_scope(asked: Scope, recorded: Scope) -> dict[Criterion, list[str]]:
     """Return the rules that a recording does not meet, each with the names of what falls short."""
     code = {"commit": recorded.commit != asked.commit, "subject": recorded.subject != asked.subject}
     table = {
-        Rule.SAME_CODE: code,
-        Rule.SAME_VALUES: {name: recorded.values.get(name) != value for name, value in asked.values.items()},
-        Rule.ALL_ROUNDS: {name: recorded.rounds.get(name, 0) < count for name, count in asked.rounds.items()},
-        Rule.FULL_LOAD: {"load": recorded.load < asked.load},
-        Rule.STRICT: {"strict": not recorded.strict},
-        Rule.CONFORMANCE_RAN: {"conformance": asked.conformance and not recorded.conformance},
+        Criterion.SAME_CODE: code,
+        Criterion.SAME_VALUES: {name: recorded.values.get(name) != value for name, value in asked.values.items()},
+        Criterion.ALL_ROUNDS: {name: recorded.rounds.get(name, 0) < count for name, count in asked.rounds.items()},
+        Criterion.FULL_LOAD: {"load": recorded.load < asked.load},
+        Criterion.STRICT: {"strict": not recorded.strict},
+        Criterion.CONFORMANCE_RAN: {"conformance": asked.conformance and not recorded.conformance},
     }
     return {rule: short for rule, row in table.items() if (short := [name for name in row if row[name]])}
 
 
-def is_whole(unmet: Collection[Rule]) -> bool:
+def is_whole(unmet: Collection[Criterion]) -> bool:
     """Return whether a part has tested all that it was asked to, whatever it found. A waiver does not change that."""
     return _OF_FINDINGS.issuperset(unmet)
 
 
-def of_verdict(failing: str) -> Rule:
+def of_verdict(failing: str) -> Criterion:
     """Return the rule that a report does not meet if this verdict fails it. A time that was not taken is no breach."""
-    return Rule.PROMISES_KEPT if failing == "fail" else Rule.PROMISES_JUDGED
+    return Criterion.PROMISES_KEPT if failing == "fail" else Criterion.PROMISES_JUDGED
 
 
-def word_for(unmet: Rule) -> str:
+def word_for(unmet: Criterion) -> str:
     """Return the best result that a part can have without this rule."""
     return FAILED if unmet in _FAILING else INCOMPLETE
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from blinkchamber import creator
 from blinkchamber.local.target import state_of
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.deciding.outcome import NOT_POSSIBLE
+from chaosblink.judgement.deciding.outcome_rules import NOT_POSSIBLE
 from chaosblink.recording.files import RUN
 from chaosblink.system.interrupts import postponed, undisturbed
 from chaosblink.system.locations import ROOT, RUNS

@@ -131,7 +131,7 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
         if other := [flag for name, flag in _NOT_WITH_A_GATE.items() if choices[name]]:
             raise PlatformError(f"--gate and {other[0]} do not go together: leave out one of them")
         chosen |= {"strict": True, "rounds": chosen["rounds"] or _GATE_ROUNDS}
-        earlier = earlier._gated(gate)
+        earlier = earlier.with_gate(gate)
     elif not any(chosen[name] for name in ("rounds", "only_round", "storm", "find_load")):
         chosen["rounds"] = earlier.rounds(chosen["experiments"])
     if earlier.baseline:
@@ -223,10 +223,10 @@ def report(
 def folder_for_report(run: Path) -> Path:
     """Return the run's folder, or a copy if it must not be changed, and say so."""
     from chaosblink.publish.outputs import writable
-    from chaosblink.signoff.signature import _sealed
+    from chaosblink.signoff.signature import sealed
 
     if (place := writable(run)) != run:
-        click.echo(f"{run} is {'signed' if _sealed(run) else 'not writable'}: its report goes to {place}", err=True)
+        click.echo(f"{run} is {'signed' if sealed(run) else 'not writable'}: its report goes to {place}", err=True)
     return place
 
 

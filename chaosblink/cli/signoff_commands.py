@@ -15,7 +15,7 @@ import click
 
 from chaosblink.cli.options import clear_errors_of, verbose_option
 from chaosblink.instances import PlatformError
-from chaosblink.recording.releases import rate_in
+from chaosblink.recording.snapshot import rate_in
 from chaosblink.system.terminal import is_verbose
 
 if TYPE_CHECKING:
@@ -66,8 +66,8 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
 
     Exit code 0 for NOT WORSE, 1 for WORSE, and 2 for CANNOT TELL, as with too few rounds. Neither folder is changed.
     """
+    from chaosblink.judgement.verdicts import check_whole
     from chaosblink.publish.earlier import check_distinct, snapshot_of
-    from chaosblink.recording import inventory
     from chaosblink.report import highest_load
     from chaosblink.report.comparison_view import doubt, lines
     from chaosblink.signoff import comparison
@@ -80,7 +80,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
         is_lighter = now.highest < comparison.LIGHTER * before.highest
         _end_comparison(["the highest load"] if is_worse else [], lighter if is_lighter else "")
     check_distinct(old, new)
-    inventory.check_whole(new)
+    check_whole(new)
     compared = comparison.compare(snapshot_of(old), snapshot_of(new), partial)
     if not compared.refused or everything:
         _print(*lines(compared, everything))
@@ -393,7 +393,7 @@ def _trust(signers: Path | None, retired: bool) -> str:
 
 def _print(*lines: str) -> None:
     """Print lines with their control characters escaped: names in a folder from elsewhere may contain any."""
-    from chaosblink.signoff.signature import is_text
+    from chaosblink.recording.waivers import is_text
 
     for line in lines:
         click.echo("".join(each if is_text(each) else ascii(each)[1:-1] for each in line))

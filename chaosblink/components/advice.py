@@ -9,7 +9,7 @@ from enum import Enum, auto
 from typing import Any, Self
 
 from chaosblink.instances import Instance
-from chaosblink.recording.releases import says_lost
+from chaosblink.recording.verdicts import says_lost
 
 WRONG_ACCOUNT = "correct the account in {accounts}"
 

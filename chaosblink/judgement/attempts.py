@@ -7,9 +7,10 @@ from enum import StrEnum
 
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
-from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.rounds import Round, superseded
 from chaosblink.judgement.one_round import Checked
 from chaosblink.judgement.promises import Promise
+from chaosblink.recording.verdicts import Verdict
 
 
 class Cause(StrEnum):
@@ -52,6 +53,17 @@ def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Ro
         else:
             judged.append((recorded, finding))
     return judged, not_counted
+
+
+def left_out(verdicts: Sequence[Verdict], rounds: Sequence[Round]) -> set[int]:
+    """Return the numbers of the attempts whose times do not count for these verdicts.
+
+    A repeat of an untimed round may be untimed itself, so only the verdicts know which of the two counts.
+    """
+    if not (verdicts and any(each.settings.get("retimes") for each in rounds)):
+        return superseded(rounds)
+    spoilt = {each.number for each in rounds if "own_trouble" in each.settings}
+    return spoilt | {int(number) for each in verdicts for number in each.not_counted}
 
 
 def _by_round(checked: Sequence[Checked]) -> dict[int, list[Checked]]:

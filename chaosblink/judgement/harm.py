@@ -6,9 +6,7 @@ The number of lost writes grows with the load, and the number of slow clients do
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from math import inf
-from typing import Any
 
 from chaosblink.judgement.checkers import checker, durability, service, transfers
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
@@ -17,23 +15,10 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.files import read_object
+from chaosblink.recording.verdicts import Harm
 
-HARM = "harm"
-"""The key of a verdict's `measured` that holds its worst `Harm`."""
 SPOILT_BY_LOSS = (transfers.check, transfers.reads_in_order)
 """The checkers that object whenever writes are lost. With `may_lose`, their promises are not made."""
-
-
-@dataclass(frozen=True, slots=True)
-class Harm:
-    """How bad one failure was."""
-
-    ms: float | None = None
-    """How far from the fault writes were lost, or how slow clients stayed; None if no time describes the failure."""
-    total_loss: bool = False
-    """A server lost most of its data, or most of our writes from before the fault."""
-    may_lose: str = ""
-    """The store whose `may_lose` could accept the loss."""
 
 
 def measure(recorded: Round, promise: Promise, found: Finding) -> Harm | None:
@@ -50,19 +35,17 @@ def measure(recorded: Round, promise: Promise, found: Finding) -> Harm | None:
     return None
 
 
-def worst(harms: Sequence[Harm | None]) -> dict[str, Any]:
-    """Return what a verdict's `measured` says about the rounds that did not keep the promise."""
+def worst(harms: Sequence[Harm | None]) -> Harm | None:
+    """Combine the harms of the rounds that did not keep a promise; None if none of them has one."""
     if not any(harms):
-        return {}
-    found = [each or Harm() for each in harms]
-    ms, stores = max(inf if each.ms is None else each.ms for each in found), {each.may_lose for each in found}
-    return {
-        HARM: {
-            "ms": None if ms == inf else ms,
-            "total_loss": any(each.total_loss for each in found),
-            "may_lose": stores.pop() if len(stores) == 1 else "",
-        }
-    }
+        return None
+    every = [each or Harm() for each in harms]
+    ms, stores = max(inf if each.ms is None else each.ms for each in every), {each.may_lose for each in every}
+    return Harm(
+        ms=None if ms == inf else ms,
+        total_loss=any(each.total_loss for each in every),
+        may_lose=stores.pop() if len(stores) == 1 else "",
+    )
 
 
 def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from chaosblink.judgement.checkers.finding import Judgement
+from chaosblink.recording.verdicts import Judgement
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,11 +21,12 @@ from chaosblink.judgement.allowance import only_late
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.failover import unreplaced_ms
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Kind, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.sent_load import shortfall
 from chaosblink.judgement.promises import Promise
+from chaosblink.recording.verdicts import WORST_FIRST
 
 Allowed = Mapping[str, float]
 """The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""

@@ -14,6 +14,7 @@ from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
 from chaosblink.recording import stored_promises
 from chaosblink.recording.files import PROMISES
+from chaosblink.recording.run_facts import is_cluster
 from chaosblink.system import plugins, text_files, yaml_files
 from chaosblink.system.locations import EXPERIMENTS
 from chaosblink.system.schemas import Schema, did_you_mean, problems
@@ -97,11 +98,6 @@ class Promise:
         said = "" if bound is None else f"{bound:g} ms" if 0 < bound < 100 else f"{bound / 1000:g} s"
         name = (self.case_name_in_cluster if is_cluster(target) else None) or self.case_name
         return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", said), case_name=name)
-
-
-def is_cluster(target: str) -> bool:
-    """Return whether a run's target is a cluster. A platform file's target is PLACE/NAME, as in `containers/shop`."""
-    return target.partition("/")[0] == "kubernetes"
 
 
 @cache

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from pathlib import Path
-from typing import Any
 
 from chaosblink.judgement import promises, unbegun
 from chaosblink.judgement.checkers import checker, readiness
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import read_verdicts
-from chaosblink.recording.own_tests import TESTS
 from chaosblink.recording.recorded_run import is_strict
+from chaosblink.recording.verdicts import TESTS, Measured
 
 AGAIN = "-again"
 """The suffix of the folder for the second run that `--confirm` starts."""
@@ -30,7 +29,7 @@ def to_repeat(
     timed is final too.
     """
     checkers = _checkers(run)
-    judged = [each for each in read_verdicts(run) if f"{each.experiment}/{each.promise}" not in known]
+    judged = [each for each in read_verdicts(run) if each.key not in known]
     timed = [each.verdict for each in judged if _timing(checkers.get(each.promise))]
     if (compared or is_strict(run)) and {"fail", "not timed"} & {*timed}:
         return ()
@@ -64,10 +63,9 @@ def _checkers(run: Path) -> dict[str, str]:
     return {promise.id: promise.checker for promise in promises.of_run(run)}
 
 
-def is_late(verdict: str, measured: dict[str, Any], checked_by: str | None) -> bool:
+def is_late(verdict: str, measured: Measured, checked_by: str | None) -> bool:
     """Return whether a verdict failed only on time. Every round must have a figure, which shows that it recovered."""
-    rounds = (measured or {}).get("rounds") or [None]
-    return verdict == "fail" and None not in rounds and _timing(checked_by) and measured.get("only_late", True)
+    return verdict == "fail" and measured.is_complete and _timing(checked_by) and measured.only_late
 
 
 def second(first: Path) -> Path:

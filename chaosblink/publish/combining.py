@@ -15,17 +15,15 @@ from typing import Any
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.deciding.known import Known
-from chaosblink.judgement.impact import rulings
-from chaosblink.judgement.impact.rulings import ORDER, word_of
-from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
+from chaosblink.judgement.verdicts import check_whole
 from chaosblink.recording import circumstances, inventory, own_tests, stored_promises
-from chaosblink.recording.files import ASKED_PROMISES, PLAN, PROMISES, RUN, TIMELINE
-from chaosblink.recording.inventory import VERDICTS
+from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PLAN, PROMISES, RUN, TIMELINE, VERDICTS
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.run_facts import SHARDS
 from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, started
-from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
+from chaosblink.recording.verdicts import SUITES, concatenate, keys_in, merge_tests
+from chaosblink.recording.waivers import KnownFailure
+from chaosblink.report.conditions import left_behind, pairs, warnings
 from chaosblink.system import text_files
 
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins", "chart")
@@ -33,8 +31,6 @@ ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "vers
 GENERATED = tuple(f"values.{name}" for name in GENERATED_VALUES)
 OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""
-SUITES = "conformance"
-"""Stands for the conformance suites in a list of experiments."""
 PLATFORM_OPTIONS = ("--target", "--context", "--name", "--platform")
 
 
@@ -44,7 +40,8 @@ class Shard:
 
     run: Run
     ran: list[str]
-    conformance: list[dict[str, Any]]
+    conformance: list[str]
+    """The ids of its conformance tests."""
 
 
 def read_shards(folders: Sequence[Path]) -> list[Shard]:
@@ -53,8 +50,8 @@ def read_shards(folders: Sequence[Path]) -> list[Shard]:
     seen: dict[str, Shard] = {}
     for number, shard in enumerate(shards):
         for other in shards[:number]:
-            _check_alike(other.run, shard.run)
-        for name in shard.ran or {f"the test {verdict['promise']}" for verdict in shard.conformance}:
+            check_alike(other.run, shard.run)
+        for name in shard.ran or {f"the test {test}" for test in shard.conformance}:
             if seen.setdefault(name, shard) is not shard:
                 both = f"{seen[name].run.folder} and {shard.run.folder}"
                 raise PlatformError(f"{both} both have {name}: leave out one of them")
@@ -65,7 +62,7 @@ def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
     """Return the expected experiments that no shard has run, unless `--if-possible` or a slow machine explains that."""
     known = {name for shard in shards for name in shard.ran}
     for run in (shard.run for shard in shards):
-        if (run.facts.get("options") or {}).get("if_possible") or run.plan.get(STOPPED):
+        if (run.facts.get("options") or {}).get("if_possible") or run.plan.get("stopped"):
             known |= {each.name for each in run.experiments}
     known |= {SUITES for shard in shards if shard.conformance}
     return [name for name in dict.fromkeys(expected) if name not in known]
@@ -76,33 +73,23 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     for shard in shards:
         for name in shard.ran:
             _copy(shard.run.folder / name, folder / name)
-    conformance = _worst_of_each_test(shards)
-    if conformance or SUITES in absent:
-        _dump(folder / CONFORMANCE, conformance)
+    if SUITES in absent or any(shard.conformance for shard in shards):  # several may have run the same suites
+        merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
     if left := [each for shard in shards for each in left_behind(shard.run)]:
         _dump(folder / LEFT_BEHIND, left)
     if (shards[0].run.folder / PROMISES).exists():
         promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
-        _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
+        concatenate([shard.run.folder / VERDICTS for shard in shards], into=folder / VERDICTS)
     if source := stored_promises.asked_from(shards[0].run.folder):
         asked = _all_promises(shards, ASKED_PROMISES)
         _dump(folder / ASKED_PROMISES, {"source": source, "promises": [*map(asdict, asked)]})
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
     _dump(folder / RUN, _facts(shards))
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
-        own_tests._store(folder, tests)
+        own_tests.replace_all(folder, tests)
     _join_circumstances(shards, folder)
     inventory.replace(folder)
-
-
-def _worst_of_each_test(shards: Sequence[Shard]) -> list[dict[str, Any]]:
-    """Return each conformance test once: a chaos run may have run the same suites as another shard."""
-    found: dict[str, dict[str, Any]] = {}
-    for verdict in (verdict for shard in shards for verdict in shard.conformance):
-        both = found.get(verdict["promise"], verdict), verdict
-        found[verdict["promise"]] = min(both, key=lambda each: ORDER.index(word_of(each)))
-    return list(found.values())
 
 
 def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
@@ -119,10 +106,9 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
         joined.known = list(dict.fromkeys(joined.known))
 
 
-def _narrowed(entry: Known, shard: Shard) -> Known:
-    keys = [rulings.key(row) for row in _verdicts(shard.run.folder / VERDICTS)]
-    covered = tuple(name for name in keys if any(waiver.covers(name) for waiver in entry.waivers))
-    return Known(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
+def _narrowed(entry: KnownFailure, shard: Shard) -> KnownFailure:
+    covered = tuple(filter(entry.covers, keys_in(shard.run.folder / VERDICTS)))
+    return KnownFailure(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
 
 
 def is_name(name: str) -> bool:
@@ -141,23 +127,17 @@ def _read(folder: Path) -> Shard:
             is_name(str(entry["experiment"])) and is_name(place.name) and place.parent == Path(entry["experiment"])
         ):
             raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {step}")
-    conformance = _verdicts(folder / CONFORMANCE)
+    conformance = [key.partition("/")[2] for key in keys_in(folder / CONFORMANCE)]
     if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
         raise PlatformError(f"{folder} ended before it had a result; {step}")
-    inventory.check_whole(folder)
+    check_whole(folder)
     return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
 
 
-def _verdicts(file: Path) -> list[dict[str, Any]]:
-    found = text_files.read_json(file) if file.exists() else []
-    if not isinstance(found, list) or not all(isinstance(each, dict) and "promise" in each for each in found):
-        raise PlatformError(f"{file} is not a list of verdicts: restore it")
-    return found
-
-
-def _check_alike(one: Run, other: Run) -> None:
+def check_alike(one: Run, other: Run) -> None:
+    """Raise PlatformError unless two runs tested the same thing by the same promises."""
     step = "combine only runs of one commit, target and configuration"
-    first, second = _tested(one), _tested(other)
+    first, second = what_was_tested(one), what_was_tested(other)
     for name in first | second:
         both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (first, second)]
         if both[0] != both[1] and NO_VERSION not in both:
@@ -170,7 +150,8 @@ def _check_alike(one: Run, other: Run) -> None:
         raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {step}")
 
 
-def _tested(run: Run) -> dict[str, str]:
+def what_was_tested(run: Run) -> dict[str, str]:
+    """Return the facts of run.json that must be the same in all shards, by their dotted names."""
     found = pairs({key: run.facts.get(key) for key in ALIKE if key in run.facts})
     return {name: value for name, value in found if name not in GENERATED}
 
@@ -212,7 +193,7 @@ def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
         rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
     ran = {*absent, *(name for shard in shards for name in shard.ran)}
     left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
-    stopped = next(({STOPPED: why} for shard in shards if (why := shard.run.plan.get(STOPPED))), {})
+    stopped = next(({"stopped": why} for shard in shards if (why := shard.run.plan.get("stopped"))), {})
     return {"seed": None, "rounds": rounds, "not_run": left_out, **stopped}
 
 

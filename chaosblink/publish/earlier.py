@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
 from statistics import median
@@ -18,21 +18,21 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, word_of
 from chaosblink.judgement.not_timed import about_data
-from chaosblink.judgement.verdicts import judge
+from chaosblink.judgement.verdicts import judge, verdicts_of
 from chaosblink.recording import circumstances, snapshot
-from chaosblink.recording.circumstances import NOT_WORSE, Failure
-from chaosblink.recording.files import RUN, read_object
+from chaosblink.recording.circumstances import NOT_WORSE, RunFailure
+from chaosblink.recording.files import RUN, VERDICTS, read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.run_facts import ASKED_FOR, SHARDS
 from chaosblink.recording.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import comparison_view, stated_load
-from chaosblink.report.conditions import _commit, _recorded_rates, load, logins_through, pairs, text
-from chaosblink.report.overview.fault_row import Fault
+from chaosblink.report.conditions import commit, load, logins_through, pairs, recorded_rates, text
+from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary, summarise
 from chaosblink.report.rounds.figures import ExperimentFigures, measure_run
-from chaosblink.report.verdict_view import Row, read_rows, sentence
+from chaosblink.report.wording import sentence
 from chaosblink.signoff import gate as signoff_gate
 from chaosblink.signoff import signature, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare, rounds_against
@@ -42,14 +42,14 @@ _FIRST = "first.json"
 """In the folder of `--gate`: the figures of its first run, or of the last one that needed a signature to pass."""
 
 
-def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
+def take(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
-    return replace(_take(run, verdicts, experiments, faults), verdict=summary.verdict)
+    return replace(without_headline(run, verdicts, experiments, faults), verdict=summary.verdict)
 
 
-def _take(
-    run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], faults: dict[str, Fault]
+def without_headline(
+    run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], faults: dict[str, FaultRow]
 ) -> Snapshot:
     """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
     used = promises.of_run(run.folder)
@@ -60,22 +60,22 @@ def _take(
         wall=text(run.facts.get("wall")),
         seed=text(run.facts.get("seed")),
         target=run.target,
-        commit=_commit(run),
+        commit=commit(run),
         versions=dict(pairs(run.facts.get("versions"))),
         values={name: value for name, value in pairs(run.facts.get("values")) if value != text(None)},
         live_settings=_live_settings(run, experiments),
         machine=dict(pairs(run.facts.get("machine"))),
         experiments={each.name: _experiment(each, faults[each.name]) for each in experiments},
         figures={
-            f"{row['experiment']}/{row['promise']}": _figure(row, row["promise"] in sampled, row["promise"] in on_data)
+            row.key: _figure(row, row.promise in sampled, row.promise in on_data)
             for row in verdicts
-            if word_of(row) != NOT_RUN
+            if row.verdict != NOT_RUN
         },
         logins_through=logins_through(run),
         rates=load(run),
         subject=str(run.facts.get("subject") or ""),
-        offered=stated_load.lowest(_recorded_rates(run)),
-        capacity=_median(each.get("capacity") for each in _recorded_rates(run)),
+        offered=stated_load.lowest(recorded_rates(run)),
+        capacity=_median(each.get("capacity") for each in recorded_rates(run)),
         rules=_rules(experiments),
     )
 
@@ -104,12 +104,12 @@ def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[s
     return found
 
 
-def _figure(row: Row, sampled: bool, on_data: bool) -> Figure:
-    rounds = (row["measured"] or {}).get("rounds") or []
-    return Figure(row["experiment"], sentence(row), row["unit"], row["bound"], word_of(row), rounds, sampled, on_data)
+def _figure(row: Verdict, sampled: bool, on_data: bool) -> Figure:
+    rounds = [*row.measured.rounds]
+    return Figure(row.experiment, sentence(row), row.unit, row.bound, row.verdict, rounds, sampled, on_data)
 
 
-def _experiment(experiment: ExperimentFigures, fault: Fault) -> Experiment:
+def _experiment(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:
     left_out = superseded(one.recorded for one in experiment.rounds)
     timed = [one for one in experiment.rounds if one.recorded.number not in left_out]
     machines = [one.machine for one in timed if one.machine and not one.disturbed]
@@ -140,11 +140,11 @@ def snapshot_of(folder: Path) -> Snapshot:
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=signer)
     if (folder / FIGURES).exists():
         taken = snapshot.read(folder / FIGURES, Snapshot)
-        checked = read_object(folder / "run.json", {}).get("settings") or {}  # earlier releases left these out
+        checked = read_object(folder / RUN, {}).get("settings") or {}  # earlier releases left these out
         return replace(taken, signed_by="", live_settings=dict(pairs(checked)) | taken.live_settings)
     check_folder(folder)
-    stored = read_rows(folder, []) if (folder / "verdicts.json").exists() else []
-    verdicts = stored or [asdict(verdict) for verdict in judge(folder)]
+    stored = verdicts_of(folder, []) if (folder / VERDICTS).exists() else []
+    verdicts = stored or judge(folder)
     run, experiments = measure_run(read_run(folder))
     return take(run, verdicts, experiments, summarise(run, verdicts, experiments))
 
@@ -189,7 +189,7 @@ class Earlier:
             raise PlatformError(f"the baseline has too few rounds to rule out a slowdown: {step}")
         return enough
 
-    def _gated(self, gate: Path) -> Earlier:
+    def with_gate(self, gate: Path) -> Earlier:
         """Take the baseline from the folder of `--gate`, which is empty or missing before the first run."""
         signature.check_unsigned(gate)
         if (gate / RUN).exists() or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
@@ -200,7 +200,7 @@ class Earlier:
         first = snapshot.read(gate / _FIRST, Snapshot) if last and (gate / _FIRST).exists() else last
         return replace(self, baseline=last, gate=gate, _first=first)
 
-    def _for(self, folder: Path, own: Snapshot) -> Earlier:
+    def for_run(self, folder: Path, own: Snapshot) -> Earlier:
         """Let a run that was signed since replace the baseline of `--gate`."""
         if not self.gate:
             return self
@@ -237,7 +237,7 @@ class Earlier:
         compared, promised = compare(self.baseline, own), "Nothing is worse than in the baseline"
         if worse := comparison_view.sentence(compared) if compared.of(WORSE) else self._drift(own):
             why = worse + (f" {_ACCEPT}" if self.gate else "")
-            circumstances.fail(folder, Failure(NOT_WORSE, promised, why, verdict="fail"))
+            circumstances.fail(folder, RunFailure(NOT_WORSE, promised, why, verdict="fail"))
             return
         is_copy = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
         if is_copy and any(each.id == NOT_WORSE for each in circumstances.read(folder).failures):
@@ -254,7 +254,7 @@ class Earlier:
         else:
             why = comparison_view.doubt(compared, partial=_names_experiments(folder), few_rounds=self.few_rounds)
         if why:
-            circumstances.fail(folder, Failure(NOT_WORSE, promised, f"cannot compare: {why}", 2))
+            circumstances.fail(folder, RunFailure(NOT_WORSE, promised, f"cannot compare: {why}", 2))
         else:
             circumstances.clear(folder, NOT_WORSE)
 

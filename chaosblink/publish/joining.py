@@ -30,7 +30,9 @@ _ACCESS = (
 
 def platform_id(run: Run) -> str:
     """Return a text that is the same for runs on the same kind of platform, which may share a report."""
-    tested = {name: value for name, value in combining._tested(_without_addresses(run)).items() if name != "commit"}
+    tested = {
+        name: value for name, value in combining.what_was_tested(_without_addresses(run)).items() if name != "commit"
+    }
     return hashlib.sha256(json.dumps(tested, sort_keys=True).encode()).hexdigest()[:16]
 
 
@@ -54,7 +56,7 @@ def join(runs: list[Path], folder: Path) -> None:
         check_unsigned(run)
     recorded = [combining.read_shards([run])[0].run for run in runs]
     for one, other in combinations(map(_without_addresses, recorded), 2):
-        combining._check_alike(one, other)
+        combining.check_alike(one, other)
     taken: Counter[tuple[str, str]] = Counter()
     for run in runs:
         _renumber(run, taken)

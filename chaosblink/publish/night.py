@@ -12,12 +12,12 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.impact.rulings import FAIL, PASS
 from chaosblink.publish import signing
-from chaosblink.publish.outputs import mirror, rendered
+from chaosblink.publish.outputs import mirror
 from chaosblink.recording import snapshot
 from chaosblink.recording.recorded_run import check_folder
-from chaosblink.report.verdict_view import Row
+from chaosblink.recording.verdicts import FAIL, PASS, Verdict
+from chaosblink.report.page import rendered
 from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, Scope
 from chaosblink.system import text_files
@@ -61,13 +61,13 @@ def evidence_of(part: Path) -> dict[str, str]:
 def sign(night: Path, decision: Decision, key: Path) -> Decision:
     """Sign a night and return the decision with its scope; the folder changes only once the signature exists."""
     with _at_rest(night), tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-        files = signing._files_to_sign(night, decision)
+        files = signing.files_to_sign(night, decision)
         if _PAGE not in files or _PLACE not in (page := text_files.read_text(night / _PAGE)):
             raise PlatformError(f"{night} has no page that can be signed: write it with the night's --page-only")
         decision = _decided(night, snapshot.read(night / "summary.json", _Summary), decision)
         draft = mirror(night, Path(scratch))
         text_files.write_text(draft / _PAGE, page.replace(_PLACE, rendered("decision.html.j2", decision=decision)))
-        signing._seal(draft, night, files, decision, key)
+        signing.seal(draft, night, files, decision, key)
     return decision
 
 
@@ -86,9 +86,9 @@ def _at_rest(night: Path) -> Iterator[None]:
 def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
     """Check the decision against each part by itself, because a known failure has another figure in each."""
     judged = [_judged(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
-    signing._check_names(decision, [row for _, rows in judged for row in rows])
+    signing.check_names(decision, [row for _, rows in judged for row in rows])
     for own, rows in judged:
-        signing._check_waivers(own, rows)
+        signing.check_waivers(own, rows)
     scope = _joined([own.scope for own, _ in judged if own.scope])
     groups = [each.whole_group for each in summary.answers if each.whole_group]
     tested = [line for each in summary.answers for line in each.tested]  # these name their parts
@@ -101,21 +101,21 @@ def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
     )
 
 
-def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[Decision, list[Row]]:
+def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[Decision, list[Verdict]]:
     """Return the decision on one part, and the rows that may need a waiver."""
     if part.evidence and part.evidence != evidence_of(night / name):
         raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
-    rows: list[Row] = []
+    rows: list[Verdict] = []
     unmet, explained = part.unmet, part.word == "PASSED"
     if "report" in part.links:
         check_folder(night / name / "report")
         with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-            _, decision, outcome = signing._judged(night / name / "report", Path(scratch), decision)
-        rows, explained = [*outcome.rows, *outcome.overruled], explained or bool(outcome.failing)
+            _, decision, outcome = signing.judge_again(night / name / "report", Path(scratch), decision)
+        rows, explained = [*outcome.verdicts, *outcome.grounds.overruled], explained or bool(outcome.failing)
     if not unmet and not explained:  # release 0.5.0 stored no rules
         unmet = {"steps-pass": part.word}
-    own = [{"experiment": name, "promise": rule, "verdict": FAIL, "why": why} for rule, why in unmet.items()]
-    return decision, [*rows, *own] or [{"experiment": name, "promise": "steps-pass", "verdict": PASS}]
+    own = [Verdict.without_figures(name, rule, "", FAIL, why) for rule, why in unmet.items()]
+    return decision, [*rows, *own] or [Verdict.without_figures(name, "steps-pass", "", PASS, "")]
 
 
 def _joined(scopes: list[Scope]) -> Scope:

@@ -11,37 +11,34 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import click
-import jinja2
-from markupsafe import Markup
 
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.publish.earlier import Earlier, _take, comparison_of
-from chaosblink.recording import snapshot
+from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
+from chaosblink.publish.earlier import Earlier, comparison_of, without_headline
+from chaosblink.recording import snapshot, summary_file
+from chaosblink.recording.files import SUMMARY
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import comparison_view, conditions, served
-from chaosblink.report.diagnosis.broken import alike, reasons
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.junit import junit
 from chaosblink.report.overview import first_page
 from chaosblink.report.overview.judged_run import JudgedRun, judged_run
 from chaosblink.report.overview.strip import strip
-from chaosblink.report.overview.summary import FILE, _summary, headline, read, write
+from chaosblink.report.overview.summary import headline, read, summary_of
+from chaosblink.report.page import write_page
 from chaosblink.report.rounds.figures import measure_run, measured_in_passing
+from chaosblink.report.suggestions import suggestions
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
-from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, Row, amount, anchor, folds, read_rows, unbroken
+from chaosblink.report.verdict_view import folds
+from chaosblink.report.wording import View
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.files import SIGNATURE, STATEMENT
-from chaosblink.signoff.signature import Decision, _sealed, check_unsigned
+from chaosblink.signoff.signature import Decision, check_unsigned, sealed
 from chaosblink.system import text_files
 
-TEMPLATES = Path(__file__).parents[1] / "report" / "templates"
-STYLES = "report.css"
-"""Also a file beside the page: Jenkins serves pages with a policy that forbids inline styles."""
 _OFFERED = 8
 """The most lines of a suggestion that the terminal shows."""
 
@@ -71,7 +68,7 @@ def _rare_collections() -> Iterator[None]:
 
 def writable(run: Path) -> Path:
     """Return the folder or, if it is read-only or signed, a new one with the same recording."""
-    if os.access(run, os.W_OK | os.X_OK) and not _sealed(run):
+    if os.access(run, os.W_OK | os.X_OK) and not sealed(run):
         return run
     return mirror(run, Path(tempfile.mkdtemp(prefix="chaosblink-report-")))
 
@@ -90,10 +87,10 @@ def mirror(run: Path, parent: Path) -> Path:
 
 def print_table(run: Path) -> None:
     """Print what the report's first page shows; a run that has no summary yet is rendered first."""
-    if not (run / FILE).exists():
+    if not (run / SUMMARY).exists():
         render(run)
     print_summary(read(run))
-    for each in decide(run).suggestions:
+    for each in suggestions(decide(run)):
         more = [f"# The report has {len(each.lines) - _OFFERED} more."] if each.lines[_OFFERED:] else []
         sentence = textwrap.fill(each.sentence, WIDTH, break_long_words=False, break_on_hyphens=False)
         click.echo("\n".join(["", sentence, *each.lines[:_OFFERED], *more]))
@@ -114,14 +111,14 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     folder, missing = run.folder, [*run.problems.values()]
 
     # 1. Gather the judgement's result.
-    verdicts = read_rows(folder, missing)
+    verdicts = verdicts_of(folder, missing)
     run, experiments = measure_run(run)
     judged = judged_run(run, verdicts, experiments)
 
     # 2. Compare it with a named baseline, which may fail the run.
-    own = _take(run, verdicts, experiments, judged.faults)
+    own = without_headline(run, verdicts, experiments, judged.faults)
     if earlier:
-        earlier = earlier._for(folder, own)
+        earlier = earlier.for_run(folder, own)
         earlier.judge(folder, own)
 
     # 3. Decide the outcome. Nothing below changes it.
@@ -137,10 +134,10 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     trend.write(folder / trend.TREND, runs)
 
     # 5. Write what people read.
-    summary = _summary(judged, outcome)
+    summary = summary_of(judged, outcome)
     if compared := comparison_of(folder, own):
         summary = replace(summary, comparison=comparison_view.sentence(compared))
-    write(summary, folder)
+    summary_file.write(folder, summary)
     text_files.write_text(folder / "summary.md", "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
     return write_page(
         folder,
@@ -159,7 +156,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     )
 
 
-def _details(judged: JudgedRun, outcome: Outcome) -> Row:
+def _details(judged: JudgedRun, outcome: Outcome) -> View:
     """Return what the page shows besides the summary and earlier runs."""
     run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
     blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
@@ -169,42 +166,12 @@ def _details(judged: JudgedRun, outcome: Outcome) -> Row:
         "own_words": conditions.words(run),
         "stand_ins": conditions.stand_ins(run),
         "warnings": conditions.warnings(run),
-        "folds": folds(outcome.rows, {experiment.name: experiment.title for experiment in experiments}),
+        "folds": folds(outcome.verdicts, {experiment.name: experiment.title for experiment in experiments}),
         "experiments": [experiment_view(experiment, verdicts) for experiment in experiments],
         "bracket": max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
         "bounds": conditions.bounds(run),
         "conditions": conditions.tables(run),
         "commands": conditions.commands(run),
-        "suggestions": outcome.suggestions,
+        "suggestions": suggestions(outcome),
         "strips": {name: strip(impact.downtime) for name, impact in judged.impacts.items()},
     }
-
-
-def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:
-    """Write a self-contained index.html, and the same styles beside it; return the page."""
-    page = run / "index.html"
-    text = rendered(template, **values).encode(errors="replace").decode()  # a file's name need not be UTF-8
-    text_files.write_text(page, text)
-    text_files.write_text(run / STYLES, _styles())
-    return page
-
-
-def rendered(template: str | Path, **values: Any) -> str:
-    """Fill a template of the report, or one at an absolute path; jinja2.UndefinedError if one is missing."""
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader([TEMPLATES, (TEMPLATES / template).parent]),
-        autoescape=True,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        undefined=jinja2.StrictUndefined,
-    )
-    environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
-    environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
-    environment.globals |= {"reasons": reasons, "alike": alike, "service_columns": served.COLUMNS.values()}
-    return environment.get_template(Path(template).name).render(css=Markup(_styles()), **values)
-
-
-def _styles() -> str:
-    """Return the styles and, because a tag's `style` counts as inline, a class for each place on a scale."""
-    places = "".join(f".at-{percent} {{ left: {percent}%; }}\n" for percent in range(101))
-    return (TEMPLATES / STYLES).read_text(encoding="utf-8") + places

@@ -14,16 +14,16 @@ from textwrap import shorten
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import JUDGED, Outcome, decide
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, word_of
-from chaosblink.judgement.impact.rulings import key as _key
-from chaosblink.judgement.verdicts import write_verdicts
+from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
 from chaosblink.publish.outputs import mirror, render
 from chaosblink.recording.files import read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
-from chaosblink.recording.releases import rate_in
 from chaosblink.recording.run_facts import CHART, IMAGES
-from chaosblink.report.conditions import _tested, pairs
-from chaosblink.report.verdict_view import Row, _does_not_apply, _follows_promises, _is_conformance, read_rows
+from chaosblink.recording.snapshot import rate_in
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
+from chaosblink.recording.waivers import LONGEST_TEXT, is_text
+from chaosblink.report import outcome_words
+from chaosblink.report.conditions import pairs, tested
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement
@@ -33,26 +33,24 @@ _LOAD_IS_SENT = "recording-counts"
 """The promise that is kept only if the stated load was sent."""
 _MOST_SKIPPED = 0.1
 """A signature rests on conformance only if at most this share of the tests that apply was not run."""
-LONGEST = 300
-"""The most characters in a name, a note or a reason, which must fit into the box on the first page."""
 
 
 def sign(run: Path, decision: Decision, key: Path) -> Decision:
     """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
     check_folder(run)
-    files = _files_to_sign(run, decision)
+    files = files_to_sign(run, decision)
     with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-        draft, decision, outcome = _judged(run, Path(scratch), decision)
-        rows = [*outcome.rows, *outcome.overruled]
-        _check_names(decision, rows)
-        _check_waivers(decision, rows)
+        draft, decision, outcome = judge_again(run, Path(scratch), decision)
+        rows = [*outcome.verdicts, *outcome.grounds.overruled]
+        check_names(decision, rows)
+        check_waivers(decision, rows)
         with _naming(run, draft):
             render(draft, decision=decision)
-        _seal(draft, run, files, decision, key)
+        seal(draft, run, files, decision, key)
     return decision
 
 
-def _files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
+def files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
     """Return the digests of a folder's files; PlatformError if it cannot be signed."""
     signature.check_unsigned(folder)
     _check_wording(decision)
@@ -64,19 +62,19 @@ def _files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
     return files
 
 
-def _judged(run: Path, scratch: Path, decision: Decision) -> tuple[Path, Decision, Outcome]:
+def judge_again(run: Path, scratch: Path, decision: Decision) -> tuple[Path, Decision, Outcome]:
     """Judge a draft of the run again. Return it, the decision with its known failures and scope, and the outcome."""
     draft = mirror(run, scratch)
     with _naming(run, draft):
-        shown = _words(read_rows(draft, []))
+        shown = _words(verdicts_of(draft, []))
         write_verdicts(draft)
-    rows = read_rows(draft, [])
+    rows = verdicts_of(draft, [])
     judged = _words(rows)
     if other := [name for name in shown if judged.get(name) != shown[name]]:
         step = "run `chaosblink report` on it and read the report again"
         raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
     outcome = decide(draft, rows)
-    scope = completed(replace(_scope(rows), warnings=outcome.warnings), draft)
+    scope = completed(replace(scope_of(rows), warnings=outcome_words.warnings(outcome)), draft)
     return draft, replace(_with_known(decision, outcome), scope=scope), outcome
 
 
@@ -89,7 +87,7 @@ def _naming(run: Path, draft: Path) -> Iterator[None]:
         raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
 
 
-def _seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
+def seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
     """Sign the folder's `files` and those of its draft, and then move the draft's changes into it."""
     written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
     signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
@@ -101,22 +99,23 @@ def _with_known(decision: Decision, outcome: Outcome) -> Decision:
     """Add a waiver for each known failure that has not expired by today, unless the signer gave one."""
     added = [
         waiver
-        for name, waiver in outcome.known.items()
+        for name, waiver in outcome_words.waivers(outcome).items()
         if decision.accepted and not waiver.expired and not any(own.covers(name) for own in decision.waivers)
     ]
     return replace(decision, waivers=[*decision.waivers, *added])
 
 
-def _scope(rows: list[Row]) -> Scope:
+def scope_of(rows: list[Verdict]) -> Scope:
+    """Return the experiments that a signature can rest on, and the promises without a result."""
     without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
     for row in rows:
-        if (reasons := without.get(word_of(row))) is not None:
-            reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
-    ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
-    tests = [word_of(row) for row in rows if _is_conformance(row) and not _does_not_apply(row)]
+        if (reasons := without.get(row.verdict)) is not None:
+            reasons.setdefault(row.why or "no reason was given", []).append(row.key)
+    ran = {row.experiment for row in rows if row.experiment and row.verdict not in (NOT_RUN, UNKNOWN)}
+    tests = [row.verdict for row in rows if row.is_conformance and not row.is_for_other_platforms]
     if tests.count(NOT_RUN) > _MOST_SKIPPED * len(tests):
         ran.discard("conformance")
-    proven = {row["experiment"] for row in rows if row["promise"] == _LOAD_IS_SENT and word_of(row) == PASS}
+    proven = {row.experiment for row in rows if row.promise == _LOAD_IS_SENT and row.verdict == PASS}
     return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
 
 
@@ -131,8 +130,8 @@ def completed(scope: Scope, folder: Path) -> Scope:
         loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
         rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
     tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
-    subject, tested = str(run.facts.get("subject") or ""), list(filter(None, [_tested(run.facts)]))
-    scope = replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=tested)
+    subject, about = str(run.facts.get("subject") or ""), list(filter(None, [tested(run.facts)]))
+    scope = replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=about)
     return replace(scope, chart=dict(pairs(run.facts.get(CHART))), images=_images(run))
 
 
@@ -152,8 +151,8 @@ def _install(draft: Path, run: Path, files: list[str]) -> None:
             copy.replace(run / copy.name)
 
 
-def _words(rows: list[Row]) -> dict[str, str]:
-    return {_key(row): word_of(row) for row in rows}
+def _words(rows: list[Verdict]) -> dict[str, str]:
+    return {row.key: row.verdict for row in rows}
 
 
 def _check_wording(decision: Decision) -> None:
@@ -167,13 +166,16 @@ def _check_wording(decision: Decision) -> None:
         if not waiver.reason.strip():
             raise PlatformError(f"the waiver of {waiver.promise} has no reason: give one")
     for text in (decision.by, decision.note, *(waiver.reason for waiver in decision.waivers)):
-        if control := [each for each in text if not signature.is_text(each)]:
+        if control := [each for each in text if not is_text(each)]:
             raise PlatformError(f"{text[:30]!r} contains {control[0]!a}: use one line without control characters")
-        if len(text) > LONGEST:
-            raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
+        if len(text) > LONGEST_TEXT:
+            raise PlatformError(
+                f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST_TEXT} characters"
+            )
 
 
-def _check_names(decision: Decision, rows: list[Row]) -> None:
+def check_names(decision: Decision, rows: list[Verdict]) -> None:
+    """Raise PlatformError if a waiver names no promise of the run."""
     words = _words(rows)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
@@ -181,18 +183,19 @@ def _check_names(decision: Decision, rows: list[Row]) -> None:
             raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
 
 
-def _check_waivers(decision: Decision, rows: list[Row]) -> None:
+def check_waivers(decision: Decision, rows: list[Verdict]) -> None:
+    """Raise PlatformError if the run is accepted although a promise that was not kept has no waiver."""
     if not decision.accepted:
         return
     words = _words(rows)
     if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
-    repeated = {_key(row) for row in rows if _follows_promises(row)}
+    repeated = {row.key for row in rows if row.measured.follows_promises}
     amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
         named = names([key.lstrip("/") for key in left])
-        if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
-            named += f" (could not be judged: {shorten(why, LONGEST)})"
+        if why := next((row.why for row in rows if row.key in left and row.verdict == UNKNOWN), ""):
+            named += f" (could not be judged: {shorten(why, LONGEST_TEXT)})"
         elif all(words[key] == NOT_TIMED for key in left):
             named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
         raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

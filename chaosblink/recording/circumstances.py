@@ -11,22 +11,24 @@ from typing import Literal
 
 import msgspec
 
-from chaosblink.judgement.deciding.known import Known
 from chaosblink.recording import inventory, snapshot
+from chaosblink.recording.files import CIRCUMSTANCES, VERDICTS
+from chaosblink.recording.waivers import KnownFailure
 from chaosblink.system import text_files
 
-FILE = "circumstances.json"
 ENDS, NOT_WORSE = "run-ends", "nothing-is-worse"
+"""The ids of two failures: the run did not come to its end, and a figure is worse than the baseline's."""
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class RunFailure:
     """Something that fails a run although no recording shows it. `id` names it in a waiver."""
 
     id: str
     sentence: str
     why: str
     code: Literal[1, 2, 130] = 1
+    """The exit code that it causes."""
     verdict: Literal["fail", "unknown"] = "unknown"
 
 
@@ -34,8 +36,8 @@ class Failure:
 class Circumstances:
     """The content of circumstances.json."""
 
-    failures: list[Failure] = field(default_factory=list)
-    known: list[Known] = field(default_factory=list)
+    failures: list[RunFailure] = field(default_factory=list)
+    known: list[KnownFailure] = field(default_factory=list)
     passed_again: list[str] = field(default_factory=list)
     """Each `experiment/promise` that failed here, but not in the second run of `--confirm`."""
     was_worse: list[str] = field(default_factory=list)
@@ -44,48 +46,48 @@ class Circumstances:
 
 def read(run: Path) -> Circumstances:
     """Return a run's circumstances; FileError if they are damaged or lost."""
-    inventory.check(run, FILE)
-    return snapshot.read(run / FILE, Circumstances) if (run / FILE).exists() else Circumstances()
+    inventory.check(run, CIRCUMSTANCES)
+    return snapshot.read(run / CIRCUMSTANCES, Circumstances) if (run / CIRCUMSTANCES).exists() else Circumstances()
 
 
 @contextmanager
 def changed(run: Path) -> Iterator[Circumstances]:
     """Yield a run's circumstances, and store them afterwards."""
-    found = read(run)
-    yield found
-    content = {"format": text_files.FORMAT} | msgspec.to_builtins(found)
-    text_files.write_text(run / FILE, json.dumps(content, indent=1) + "\n")
+    stored = read(run)
+    yield stored
+    content = {"format": text_files.FORMAT} | msgspec.to_builtins(stored)
+    text_files.write_text(run / CIRCUMSTANCES, json.dumps(content, indent=1) + "\n")
 
 
-def fail(run: Path, failure: Failure) -> None:
+def fail(run: Path, failure: RunFailure) -> None:
     """Store a failure in place of an earlier one with the same id."""
-    with changed(run) as found:
-        found.failures = [*(each for each in found.failures if each.id != failure.id), failure]
+    with changed(run) as stored:
+        stored.failures = [*(each for each in stored.failures if each.id != failure.id), failure]
 
 
 def clear(run: Path, failure: str) -> None:
     """Remove the failure with this id."""
-    with changed(run) as found:
-        found.failures = [each for each in found.failures if each.id != failure]
+    with changed(run) as stored:
+        stored.failures = [each for each in stored.failures if each.id != failure]
 
 
 @contextmanager
 def under_way(run: Path) -> Iterator[None]:
     """Count the run as failed until the block has ended well, so that not even a killed run can pass."""
     sentence = "The run comes to its end"
-    fail(run, Failure(ENDS, sentence, "it was killed, or is still going on"))
+    fail(run, RunFailure(ENDS, sentence, "it was killed, or is still going on"))
     inventory.replace(run)
     try:
         yield
     except KeyboardInterrupt:
-        fail(run, Failure(ENDS, sentence, "it was interrupted", 130))
+        fail(run, RunFailure(ENDS, sentence, "it was interrupted", 130))
         raise
     except Exception:  # its text may hold a secret
-        fail(run, Failure(ENDS, sentence, "it ended with an error, which the command has printed", 2))
+        fail(run, RunFailure(ENDS, sentence, "it ended with an error, which the command has printed", 2))
         raise
     else:
         clear(run, ENDS)
     finally:
         with suppress(OSError, text_files.FileError):  # it must not hide why the run has ended
-            (run / inventory.VERDICTS).unlink(missing_ok=True)  # a report during the run has seen unfinished rounds
+            (run / VERDICTS).unlink(missing_ok=True)  # a report during the run has seen unfinished rounds
             inventory.replace(run)

@@ -6,21 +6,29 @@ The list only grows. A loss therefore counts until the file is restored, however
 from __future__ import annotations
 
 import json
+import re
 from contextlib import suppress
 from pathlib import Path, PurePath
-from typing import Any
 
 import msgspec
 
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.recording import releases
-from chaosblink.recording.files import RUN, read_object
+from chaosblink.recording.files import (
+    CIRCUMSTANCES,
+    CONFORMANCE,
+    INVENTORY,
+    OWN_TESTS,
+    PLAN,
+    PROMISES,
+    ROUND,
+    RUN,
+    VERDICTS,
+    read_object,
+)
+from chaosblink.recording.verdicts import SUITES, TESTS, entries_if_sound
 from chaosblink.system import text_files
 
-FILE = "inventory.json"
-VERDICTS = "verdicts.json"
 REMEDY = "restore the folder, or run again"
-_OF_THE_RUN = (RUN, "plan.json", "promises.json", "circumstances.json", "conformance.json", "tests.jsonl")
+_OF_THE_RUN = (RUN, PLAN, PROMISES, CIRCUMSTANCES, CONFORMANCE, OWN_TESTS)
 _OF_ROUNDS = ("*/round-*/*.json", "*/round-*/*.jsonl")
 """The files that can hold a failure. Logs decide nothing, and the report's files are made from the others."""
 
@@ -35,12 +43,6 @@ class _Inventory(msgspec.Struct):
 def lost(run: Path) -> list[str]:
     """Return a clause for each file or round that is missing or cut short; FileError if the list is damaged."""
     return list(dict.fromkeys(why for name, had in _listed(run).items() if (why := _loss(run, name, had))))
-
-
-def check_whole(run: Path) -> None:
-    """Raise FileError if the run has lost any evidence."""
-    if found := lost(run):
-        raise text_files.FileError(f"{run}: {names(found)}; {REMEDY}")
 
 
 def check(run: Path, name: str) -> None:
@@ -85,15 +87,15 @@ def _entries(file: Path) -> int:
 
 def _listed(run: Path) -> dict[str, int]:
     """Return the list. A run without one has had at least the files from which its verdicts were made."""
-    if (run / FILE).exists():
-        stored = read_object(run / FILE, {})
-        text_files.check_format(stored, run / FILE)
+    if (run / INVENTORY).exists():
+        stored = read_object(run / INVENTORY, {})
+        text_files.check_format(stored, run / INVENTORY)
         try:
             listed = msgspec.convert(stored, _Inventory).files
         except msgspec.ValidationError:
-            raise text_files.FileError(f"{run / FILE} is damaged; {REMEDY}") from None
+            raise text_files.FileError(f"{run / INVENTORY} is damaged; {REMEDY}") from None
     else:
-        listed = releases.files_behind(stored_verdicts(run / VERDICTS), read_object(run / RUN, {}))
+        listed = _files_behind_verdicts(run)
     return {name: count for name, count in listed.items() if _is_evidence(PurePath(name))}
 
 
@@ -102,13 +104,20 @@ def _is_evidence(name: PurePath) -> bool:
     return str(name) in _OF_THE_RUN or (is_inside and any(map(name.match, _OF_ROUNDS)))
 
 
-def stored_verdicts(file: Path) -> list[dict[str, Any]]:
-    """Return the entries of a file of verdicts; none if it is missing or damaged."""
-    try:
-        return msgspec.json.decode(file.read_bytes(), type=list[dict[str, Any]])
-    except (OSError, msgspec.DecodeError):
-        return []
+def _files_behind_verdicts(run: Path) -> dict[str, int]:
+    """Return the inventory of an early release: the files that its verdicts and its run.json show it to have had."""
+    verdicts, facts = entries_if_sound(run / VERDICTS), read_object(run / RUN, {})
+    evidence = [str(name) for each in verdicts if isinstance(each.get("evidence"), list) for name in each["evidence"]]
+    has_rounds = any(name.endswith(f"/{ROUND}") for name in evidence)
+    release = tuple(map(int, re.findall(r"\d+", str(facts.get("chaosblink")))[:2]))
+    counts = {
+        OWN_TESTS: sum(each.get("component") == TESTS for each in verdicts),
+        CONFORMANCE: sum(each.get("experiment") == SUITES and each.get("promise") != SUITES for each in verdicts),
+        PROMISES: int(has_rounds and "format" in facts),
+        CIRCUMSTANCES: int(has_rounds and release >= (0, 3)),
+    }
+    return {name: int(name.endswith(".json")) for name in evidence} | {name: n for name, n in counts.items() if n}
 
 
 def _write(run: Path, files: dict[str, int]) -> None:
-    text_files.write_text(run / FILE, json.dumps({"format": text_files.FORMAT, "files": files}, indent=1) + "\n")
+    text_files.write_text(run / INVENTORY, json.dumps({"format": text_files.FORMAT, "files": files}, indent=1) + "\n")

@@ -7,14 +7,9 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Judgement
+from chaosblink.recording.files import OWN_TESTS
+from chaosblink.recording.verdicts import TESTS, WORST_FIRST, Judgement
 from chaosblink.system import text_files
-
-FILE = "tests.jsonl"
-TESTS = "tests"
-"""Stands for the experiment of a test that names none."""
-_FOLLOWS = "follows_promises"
-"""The key of a verdict's `measured` that holds this flag of its `Result`."""
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -24,6 +19,7 @@ class Result(msgspec.Struct, frozen=True):
     result: Judgement
     message: str = ""
     experiment: str = TESTS
+    """The experiment that the test ran; TESTS if it names none."""
     seconds: float | None = None
     follows_promises: bool = False
     """Whether it only repeats that a promise of its experiment was not kept. What excuses that excuses it too."""
@@ -36,25 +32,25 @@ def record(
     name, message = (text.encode(errors="replace").decode() for text in (name, message))
     line = msgspec.json.encode(Result(name, result, message, experiment or TESTS, seconds))
     try:
-        with (run / FILE).open("ab") as file:
+        with (run / OWN_TESTS).open("ab") as file:
             file.write(line + b"\n")
     except OSError as error:
-        raise text_files.unwritten(run / FILE, error) from None
+        raise text_files.unwritten(run / OWN_TESTS, error) from None
 
 
-def _store(run: Path, results: Iterable[Result]) -> None:
+def replace_all(run: Path, results: Iterable[Result]) -> None:
     """Replace the results of a run whose tests have ended."""
-    text_files.write_text(run / FILE, msgspec.json.Encoder().encode_lines(results).decode())
+    text_files.write_text(run / OWN_TESTS, msgspec.json.Encoder().encode_lines(results).decode())
 
 
 def read(run: Path) -> list[Result]:
     """Return each test's worst result; one unknown result if the file is damaged."""
     try:
-        found = msgspec.json.Decoder(Result).decode_lines((run / FILE).read_bytes())
+        found = msgspec.json.Decoder(Result).decode_lines((run / OWN_TESTS).read_bytes())
     except FileNotFoundError:
         return []
     except (OSError, ValueError, msgspec.DecodeError) as error:
-        return [Result(FILE, "unknown", f"{FILE} cannot be read: {error}")]
+        return [Result(OWN_TESTS, "unknown", f"{OWN_TESTS} cannot be read: {error}")]
     by_test: dict[tuple[str, str], list[Result]] = {}
     for each in found:
         by_test.setdefault((each.experiment, each.name), []).append(each)

@@ -93,3 +93,8 @@ def _upgraded(facts: dict[str, Any]) -> RunFacts:
     if "values" in facts:  # release 0.7.0 stored secrets here
         facts = facts | {"values": redacted_values(facts["values"])}
     return cast(RunFacts, facts)
+
+
+def is_cluster(target: str) -> bool:
+    """Return whether a run's target is a cluster. A platform file's target is PLACE/NAME, as in `containers/shop`."""
+    return target.partition("/")[0] == "kubernetes"

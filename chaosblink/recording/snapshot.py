@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from datetime import datetime
@@ -11,7 +12,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from chaosblink.judgement.promises import is_cluster
+from chaosblink.recording.run_facts import is_cluster
 from chaosblink.system import text_files
 from chaosblink.system.redaction import redacted_values
 
@@ -100,6 +101,20 @@ class Snapshot:
         """The run's rates. Releases that did not record them used fixed ones, which were halved in a cluster."""
         users, pace = ("1", "2") if is_cluster(self.target) else ("2", "1")
         return self.rates or {"Locust users": users, "pace": pace}
+
+    @property
+    def offered_rate(self) -> float | None:
+        """The stated load in requests a second, also for the releases that stored it only in words."""
+        if self.offered is not None:
+            return self.offered
+        return rate_in(self.rates.get("Locust users", ""), self.capacity) or None
+
+
+def rate_in(load: str, capacity: float | None = None) -> float:
+    """Return the lowest requests a second in the words for a load, or 0. A share counts only with its `capacity`."""
+    amounts = re.findall(r"([0-9.]+) (requests|probes|%)", load)
+    rates = [round(float(n) * (capacity or 0) / 100, 1) if unit == "%" else float(n) for n, unit in amounts]
+    return min(filter(None, rates), default=0)
 
 
 def headline_of(verdicts: Iterable[str]) -> str:

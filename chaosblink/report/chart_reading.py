@@ -10,7 +10,7 @@ import click
 from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report.readiness import COLOURS, Readiness, _wrapped, printable
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.wording import counted
 from chaosblink.system.terminal import is_verbose
 
 CLEAN = "CLEAN"

@@ -12,9 +12,9 @@ import click
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from chaosblink import __version__
-from chaosblink.publish.outputs import write_page
 from chaosblink.recording.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
-from chaosblink.report.junit import FILE, _write
+from chaosblink.report.junit import FILE, write_suites
+from chaosblink.report.page import write_page
 from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, Readiness, printable
 from chaosblink.system import text_files
 from chaosblink.system.terminal import aligned
@@ -78,7 +78,7 @@ class Clusters:
         content = whole | {"clusters": stored} if stored[1:] else stored[0]
         text_files.write_text(folder / JSON, json.dumps(content, indent=2) + "\n")
         suites.extend(each.suite(among_others=len(self.every) > 1) for each in self.every)
-        _write(suites, folder)
+        write_suites(suites, folder)
         text_files.write_text(folder / METRICS, self._metrics())
         questions = dict.fromkeys([*QUESTIONS, *(one.question for each in self.every for one in each.results)])
         return write_page(folder, "readiness.html.j2", clusters=self, questions=questions, version=__version__)

@@ -7,10 +7,10 @@ from itertools import pairwise
 from statistics import median
 
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.impact.rulings import FAIL, PASS
 from chaosblink.recording.snapshot import Figure, Snapshot, started
+from chaosblink.recording.verdicts import FAIL, PASS
 from chaosblink.report.conditions import moment
-from chaosblink.report.verdict_view import NO_FIGURE, Row, amount, counted
+from chaosblink.report.wording import NO_FIGURE, View, amount, counted
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,
@@ -144,7 +144,7 @@ def method(compared: Comparison) -> str:
     )
 
 
-def rows(compared: Comparison) -> Iterator[Row]:
+def rows(compared: Comparison) -> Iterator[View]:
     """Yield each figure that was tested or has changed; a whole experiment that is new or not run is one row."""
     experiments = compared.old.experiments | compared.new.experiments
     old, new = ({figure.experiment for figure in run.figures.values()} for run in (compared.old, compared.new))
@@ -205,13 +205,13 @@ def _same(compared: Comparison) -> str:
     return "Versions and configuration are the same, as far as the runs recorded them."
 
 
-def trend_view(own: Snapshot, runs: Sequence[Entry]) -> Row | None:
+def trend_view(own: Snapshot, runs: Sequence[Entry]) -> View | None:
     """Return a chart for each promise, by experiment, and the list of runs; None for a run without earlier ones."""
     if len(runs) < 2 or not runs[-1].figures:
         return None
     places = [round(MARGIN + index * (WIDTH - 2 * MARGIN) / (len(runs) - 1), 1) for index in range(len(runs))]
     changed = ["", *("; ".join(after.changed_since(before)) for before, after in pairwise(runs))]
-    charts: dict[str, list[Row]] = {}
+    charts: dict[str, list[View]] = {}
     for key in runs[-1].figures:
         figure = own.figures[key]
         points = {x: run.figures[key] for x, run in zip(places, runs, strict=True) if key in run.figures}
@@ -230,7 +230,7 @@ def _tested(run: Entry) -> str:
     return shortened(run.subject) or f"BlinkChaos {run.commit}"
 
 
-def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> Row:
+def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> View:
     """Return the SVG paths of one promise."""
     values = [value for value, _ in points.values()]
     top = max(value or 0 for value in (*values, figure.bound)) or 1

@@ -9,9 +9,10 @@ from typing import Any
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.verdicts import STOPPED
+from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import WORDS, RunFacts
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.system import text_files
 
 Pairs = list[tuple[str, str]]
@@ -29,7 +30,6 @@ _IF_RECORDED = {
     "chart": "Chart",
     "images": "Images that ran",
 }
-LEFT_BEHIND = "left_behind.json"
 
 
 def stand_ins(run: Run) -> Pairs:
@@ -43,12 +43,13 @@ def words(run: Run) -> dict[str, Any]:
     return general | run.facts[WORDS] if isinstance(run.facts.get(WORDS), dict) else general
 
 
-def _tested(facts: RunFacts) -> str:
+def tested(facts: RunFacts) -> str:
     """Return the platform's words on what a verdict is about; empty if it has none."""
     return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
 
 
-def _commit(run: Run) -> str:
+def commit(run: Run) -> str:
+    """Return the commit of BlinkChaos that made the run."""
     return text(run.facts.get("commit"))[:40]
 
 
@@ -79,17 +80,17 @@ def logins_through(run: Run) -> str:
 
 def rates(run: Run) -> str:
     """Return the rates and their reasons in words, for a combined run those of all shards; empty if not recorded."""
-    return " ".join(dict.fromkeys(str(each["summary"]) for each in _recorded_rates(run) if each.get("summary")))
+    return " ".join(dict.fromkeys(str(each["summary"]) for each in recorded_rates(run) if each.get("summary")))
 
 
-def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
+def advice(run: Run, verdicts: list[Verdict]) -> str:
     """Return what to do about the promises that were not timed."""
-    if run.plan.get(STOPPED):
+    if run.plan.get("stopped"):
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
-    again = list(dict.fromkeys(str(each.get("experiment")) for each in verdicts if each.get("verdict") == "not timed"))
+    again = list(dict.fromkeys(each.experiment for each in verdicts if each.verdict == "not timed"))
     step = f"To time the rest, run {names(again)} again with more CPU to spare, or with a lower load"
     step += "; a slow or full machine can hide a real delay."
-    late = {each.get("promise") for each in verdicts if each.get("verdict") == "not timed"}
+    late = {each.promise for each in verdicts if each.verdict == "not timed"}
     if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
         return f"{step} A server may also rejoin late because it has a lot of data to load."
     return step
@@ -98,7 +99,7 @@ def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
 def load(run: Run) -> dict[str, str]:
     """Return what decides the load by name, without the measurements from which it was chosen."""
     found: dict[str, set[str]] = {}
-    for each in _recorded_rates(run):
+    for each in recorded_rates(run):
         paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (each.get("paths") or {}).items()}
         pace = f"lowered to {each.get('pace')}" if each.get("changes") else each.get("pace")
         users = each.get("users")
@@ -112,7 +113,8 @@ def load(run: Run) -> dict[str, str]:
     return {name: " or ".join(sorted(values)) for name, values in found.items()}
 
 
-def _recorded_rates(run: Run) -> list[dict[str, Any]]:
+def recorded_rates(run: Run) -> list[dict[str, Any]]:
+    """Return the `rates` of run.json, and those of each shard."""
     return [part["rates"] for part in run.facts_with_shards if isinstance(part.get("rates"), dict)]
 
 

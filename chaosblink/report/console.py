@@ -13,11 +13,11 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
-from chaosblink.report.cells.answer import Answer
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
+from chaosblink.report.cells import Cell
 from chaosblink.report.overview import view
-from chaosblink.report.overview.fault_row import Fault
-from chaosblink.report.verdict_view import NO_FIGURE, SYMBOLS
+from chaosblink.report.overview.fault_row import FaultRow
+from chaosblink.report.wording import NO_FIGURE, SYMBOLS
 
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
 _HEADINGS = {
@@ -30,7 +30,7 @@ _FIRST = "when this happens"
 _GAP = 2
 
 
-def table(faults: Sequence[Fault], width: int) -> Iterator[RenderableType]:
+def table(faults: Sequence[FaultRow], width: int) -> Iterator[RenderableType]:
     """Yield the table's parts. A title that does not fit into `width` columns wraps within its own column."""
     shown, lines = view.columns(faults), [line for fault in faults for line in view.lines(fault)]
     rows = [[Text(), *(Text(each, "dim") for each in (f"\n{_FIRST}", *(_HEADINGS[name] for name in shown)))]]
@@ -49,7 +49,7 @@ def table(faults: Sequence[Fault], width: int) -> Iterator[RenderableType]:
         yield from (Padding.indent(Text(remark), 4) for remark in remarks)
 
 
-def _cell(answer: Answer) -> Text:
+def _cell(answer: Cell) -> Text:
     """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well."""
     figure, limit = answer.figure or answer.measured, answer.figures.get("promised")
     if not answer.is_measured:

@@ -10,28 +10,26 @@ from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.impact.measured import since_first_success
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.recording.own_tests import TESTS
 from chaosblink.recording.round_folder import load
+from chaosblink.recording.verdicts import TESTS, Verdict
 from chaosblink.report import offered, served, tables
 from chaosblink.report.graphs import chart_round, chart_rounds
 from chaosblink.report.graphs.canvas import Figure, is_number
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
-from chaosblink.report.verdict_view import Row, anchor, counts
+from chaosblink.report.wording import View, anchor, counts
 from chaosblink.system import plugins
 
-View = dict[str, Any]
 
-
-def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
+def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> View:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
-    rounds, mine = experiment.rounds, [each for each in verdicts if each.get("experiment") == experiment.name]
+    rounds, mine = experiment.rounds, [each for each in verdicts if each.experiment == experiment.name]
     left_out = superseded(one.recorded for one in rounds)
     longest = max(rounds, key=lambda one: (one.recorded.number not in left_out, one.worst_ms()), default=None)
     by_round = tables.by_round(rounds)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
-        "counts": counts([each for each in mine if each.get("component") != TESTS]),
+        "counts": counts([each for each in mine if each.component != TESTS]),
         "done": _done(experiment),
         "maintenance": longest and longest.maintenance,
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
@@ -95,7 +93,7 @@ def _last_line(exception: Any) -> str:
     return str(next((line for line in reversed(lines) if str(line).strip()), "")).strip()
 
 
-def _charts(rounds: list[RoundFigures], verdicts: list[Row]) -> list[Figure]:
+def _charts(rounds: list[RoundFigures], verdicts: list[Verdict]) -> list[Figure]:
     """Draw each round's steps of recovery, and each path's outages beside their bounds."""
     blames = {one.name: one.blame for one in rounds if one.blame}
     steps = chart_rounds.blame_bars(blames, {one.name: one.hits for one in rounds})
@@ -106,10 +104,10 @@ def _charts(rounds: list[RoundFigures], verdicts: list[Row]) -> list[Figure]:
     return list(filter(None, [steps, chart_rounds.outage_strip(outages, _bounds(rounds, verdicts))]))
 
 
-def _bounds(rounds: list[RoundFigures], verdicts: list[Row]) -> dict[str, float]:
+def _bounds(rounds: list[RoundFigures], verdicts: list[Verdict]) -> dict[str, float]:
     """Return the longest outage that is promised for the component under fault, and that its live settings allow."""
     component = next((one.recorded.component for one in rounds if one.recorded.component), "")
-    promised = [each.get("bound") for each in verdicts if each.get("promise") == f"{component}-writes-back"]
+    promised = [each.bound for each in verdicts if each.promise == f"{component}-writes-back"]
     allowed = [configured_ms(one.recorded) for one in rounds]
     found = {"promised": [*filter(is_number, promised)], "live settings allow": [*filter(is_number, allowed)]}
     return {name: float(max(times)) for name, times in found.items() if times}

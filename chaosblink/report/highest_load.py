@@ -16,13 +16,13 @@ from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round, superseded
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, PASS, UNKNOWN, key
 from chaosblink.judgement.not_timed import about_data
-from chaosblink.publish.outputs import write_page
+from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.overview.judged_run import with_promises
-from chaosblink.report.verdict_view import WORDS, read_rows
+from chaosblink.report.page import write_page
+from chaosblink.report.wording import WORDS
 from chaosblink.signoff.comparison import COLLAPSED
 from chaosblink.system import text_files
 
@@ -124,17 +124,14 @@ def folder_of(load: float) -> str:
 
 def step_of(folder: Path, load: float, unwell: str) -> Step:
     """Return what a judged run shows about its load."""
-    run, rows = read_run(folder), read_rows(folder, [])
-    outcome = decide(folder, rows)
-    counting = [row for row in outcome.rows if key(row) not in outcome.let_pass]
-    ranked = (row for word in (FAIL, UNKNOWN, NOT_TIMED, PASS) for row in counting if row["verdict"] == word)
-    worst = next(ranked, {"verdict": UNKNOWN, "sentence": "No promise was judged", "why": "see the run's report"})
-    judged = [pair for pairs in with_promises(run, rows).values() for pair in pairs]
-    bounds = [
-        row["bound"] / 1000
-        for row, promise in judged
-        if promise.checker == "outage" and row["bound"] and any(map(_is_loaded, promise.arguments["paths"]))
-    ]
+    run, verdicts = read_run(folder), verdicts_of(folder, [])
+    outcome = decide(folder, verdicts)
+    let_pass = outcome.let_pass
+    counting = [each for each in outcome.verdicts if each.key not in let_pass and each.verdict != NOT_RUN]
+    nothing = Verdict.without_figures("", "", "No promise was judged", UNKNOWN, "see the run's report")
+    worst = min(counting, key=lambda each: ORDER.index(each.verdict), default=nothing)
+    about_load = [each for each in verdicts if each.checker == "outage" and any(map(_is_loaded, each.terms.paths))]
+    bounds = [each.bound / 1000 for each in about_load if each.bound]
     times = []
     for each in run.experiments:
         left_out = superseded(each.rounds)
@@ -142,14 +139,14 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
     longest = max(times, default=math.inf)
     return Step(
         load,
-        worst["verdict"],
+        worst.verdict,
         None if math.isinf(longest) else round(longest, 1),
         max(bounds, default=None),
-        "" if worst["verdict"] == PASS else f"{worst['sentence']}: {worst['why']}",
+        "" if worst.verdict == PASS else f"{worst.sentence}: {worst.why}",
         bool(times),
-        any(row["verdict"] == FAIL and about_data(promise.checker) for row, promise in judged if row in counting),
+        any(each.verdict == FAIL and about_data(each.checker) for each in counting if each.checker),
         unwell,
-        list(outcome.let_pass),
+        list(let_pass),
     )
 
 

@@ -8,23 +8,22 @@ from __future__ import annotations
 
 import re
 import xml.etree.ElementTree as ElementTree
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED, PASS, facts_of, key, word_of
 from chaosblink.judgement.promises import of_run
 from chaosblink.recording import run_facts
-from chaosblink.recording.files import read_object
-from chaosblink.report.conditions import _tested
-from chaosblink.report.verdict_view import amount, sentence
+from chaosblink.recording.files import ROUND, TIMELINE, read_object
+from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, PASS, SUITES, Verdict
+from chaosblink.report import outcome_words
+from chaosblink.report.conditions import tested
+from chaosblink.report.wording import amount, sentence
 from chaosblink.system import text_files
 
 FILE = "junit.xml"
-CONFORMANCE = "conformance"
-"""The name of the conformance suites' verdicts, in place of an experiment's."""
 RUN = "run"
 """The name of the cases about the run itself."""
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -38,20 +37,20 @@ def junit(run: Path, outcome: Outcome | None = None) -> Path:
     # CI systems track a test by its name, so a reworded promise keeps the released one.
     names = {promise.id: promise.on(target).case_name for promise in of_run(run)}
     suites = ElementTree.Element("testsuites", name="chaosblink")
-    by_experiment: dict[str, list[dict[str, Any]]] = {}
-    for verdict in outcome.rows:
-        named = {"name": names.get(str(verdict.get("promise"))) or sentence(verdict)}
-        by_experiment.setdefault(str(verdict.get("experiment") or RUN), []).append(verdict | named)
+    by_experiment: dict[str, list[Verdict]] = {}
+    for verdict in outcome.verdicts:
+        named = replace(verdict, sentence=names.get(verdict.promise) or sentence(verdict))
+        by_experiment.setdefault(verdict.experiment or RUN, []).append(named)
     for experiment, members in by_experiment.items():
-        share = _seconds(run, experiment) / max(1, sum(word_of(verdict) != NOT_RUN for verdict in members))
-        suite = ElementTree.SubElement(suites, "testsuite", name=_plain(experiment))
-        if tested := _tested(facts):
-            ElementTree.SubElement(ElementTree.SubElement(suite, "properties"), "property", name="tested", value=tested)
+        share = _seconds(run, experiment) / max(1, sum(verdict.verdict != NOT_RUN for verdict in members))
+        suite = ElementTree.SubElement(suites, "testsuite", name=xml_text(experiment))
+        if about := tested(facts):
+            ElementTree.SubElement(ElementTree.SubElement(suite, "properties"), "property", name="tested", value=about)
         suite.extend([_case(experiment, verdict, share, outcome) for verdict in members])
-    return _write(suites, run)
+    return write_suites(suites, run)
 
 
-def _write(suites: ElementTree.Element, run: Path) -> Path:
+def write_suites(suites: ElementTree.Element, run: Path) -> Path:
     """Count the cases of each suite and of all, and write the file."""
     for part in (*suites, suites):
         for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
@@ -60,62 +59,67 @@ def _write(suites: ElementTree.Element, run: Path) -> Path:
     del suites.attrib["skipped"]  # released files count these only for a suite
     ElementTree.indent(suites)
     text = ElementTree.tostring(suites, encoding="unicode", xml_declaration=True)
-    text_files.write_text(run / FILE, _plain(text) + "\n")
+    text_files.write_text(run / FILE, xml_text(text) + "\n")
     return run / FILE
 
 
-def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outcome) -> ElementTree.Element:
+def _case(experiment: str, verdict: Verdict, share: float, outcome: Outcome) -> ElementTree.Element:
     """Return a verdict's case; without a time of its own it has its `share` of the rounds, which served all cases."""
-    seconds = share if verdict.get("seconds") is None else verdict["seconds"]
-    word, why = word_of(verdict), _plain(str(verdict.get("why") or "no reason given"))
+    seconds = share if verdict.seconds is None else verdict.seconds
+    word, why = verdict.verdict, xml_text(verdict.why or "no reason given")
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
-    case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
-    if word not in (PASS, NOT_RUN) and key(verdict) in outcome.failing:
+    case = ElementTree.Element("testcase", classname=xml_text(experiment), name=xml_text(verdict.sentence), time=time)
+    if word not in (PASS, NOT_RUN) and verdict.key in outcome.failing:
         message = f"{word}: {why}"
-        cause = f"It is not broken, but it fails this run: {outcome.sentence}\n" if word == NOT_TIMED else ""
-        text = _plain(f"{message}\n{cause}{_details(verdict)}")
+        cause = (
+            f"It is not broken, but it fails this run: {outcome_words.headline_sentence(outcome)}\n"
+            if word == NOT_TIMED
+            else ""
+        )
+        text = xml_text(f"{message}\n{cause}{_details(verdict)}")
         ElementTree.SubElement(case, "failure", type=word, message=message).text = text
-    elif excuse := outcome.let_pass.get(key(verdict)):
-        message = _plain(f"{excuse}: {word}: {why}")
-        ElementTree.SubElement(case, "skipped", message=message).text = _plain(f"{message}\n{_details(verdict)}")
+    elif verdict.key in outcome.let_pass:
+        message = xml_text(f"{outcome_words.excuses(outcome)[verdict.key]}: {word}: {why}")
+        ElementTree.SubElement(case, "skipped", message=message).text = xml_text(f"{message}\n{_details(verdict)}")
     elif word == NOT_RUN:
         ElementTree.SubElement(case, "skipped", message=why).text = why
-    elif facts_of(verdict, What.WEAKER_EVIDENCE):  # such as writes that were not looked for
+    elif verdict.facts_about(What.WEAKER_EVIDENCE):  # such as writes that were not looked for
         ElementTree.SubElement(case, "system-out").text = why
     return case
 
 
 def _seconds(run: Path, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
-    if experiment == CONFORMANCE:
-        told = read_object(run / "run.json", {}).get("duration_s")
+    if experiment == SUITES:
+        told = run_facts.read_as_stored(run).get("duration_s")
         return float(told) if isinstance(told, int | float) else 0
     return sum(map(_seconds_of_round, (run / experiment).glob("round-*")))
 
 
 def _seconds_of_round(folder: Path) -> float:
-    began = read_object(folder / "round.json", {}).get("monotonic_ns")
+    began = read_object(folder / ROUND, {}).get("monotonic_ns")
     try:
-        events = read_events(folder / "timeline.jsonl")
+        events = read_events(folder / TIMELINE)
     except (HistoryError, OSError):
         events = []
     return max(0, events[-1].at - began) / 1e9 if events and isinstance(began, int) else 0
 
 
-def _details(verdict: dict[str, Any]) -> str:
-    measured, unit = verdict.get("measured") or {}, str(verdict.get("unit") or "")
+def _details(verdict: Verdict) -> str:
+    measured, unit = verdict.measured, verdict.unit
+    rounds = None if measured.n is None and not measured.rounds else measured.rounds
     lines = [
-        f"promise: {verdict.get('promise', '')}",
-        f"bound: {amount(verdict.get('bound'), unit)}",
-        f"configured bound: {amount(verdict.get('configured_bound'), unit)}",
-        f"measured: median {amount(measured.get('median'), unit)}, max {amount(measured.get('max'), unit)}, "
-        f"n {amount(measured.get('n'))}, rounds {measured.get('rounds')}",
-        f"evidence: {', '.join(str(path) for path in verdict.get('evidence') or [])}",
-        f"reproduce: {verdict.get('reproduce') or 'no command given'}",
+        f"promise: {verdict.promise}",
+        f"bound: {amount(verdict.bound, unit)}",
+        f"configured bound: {amount(verdict.configured_bound, unit)}",
+        f"measured: median {amount(measured.median, unit)}, max {amount(measured.max, unit)}, "
+        f"n {amount(measured.n)}, rounds {rounds}",
+        f"evidence: {', '.join(verdict.evidence)}",
+        f"reproduce: {verdict.reproduce or 'no command given'}",
     ]
     return "\n".join(lines)
 
 
-def _plain(text: str) -> str:
+def xml_text(text: str) -> str:
     """Replace the characters that XML cannot hold."""
     return _NOT_XML.sub("\ufffd", text)

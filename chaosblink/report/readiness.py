@@ -17,8 +17,8 @@ import msgspec
 from chaosblink import __version__
 from chaosblink.judgement.forecast import WORKS, Forecast, forecasts
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult, to_json
-from chaosblink.report.junit import _plain
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.junit import xml_text
+from chaosblink.report.wording import counted
 from chaosblink.system import plugins
 from chaosblink.system.terminal import is_verbose
 
@@ -173,16 +173,16 @@ class Readiness:
             case = ElementTree.SubElement(suite, "testcase", classname="cluster", name="can-be-read", time="0")
             ElementTree.SubElement(case, "error", message=printable(self.answer))
         for each in self.results:
-            time, line = f"{self.seconds / len(self.results):.3f}", _plain(f"{each.status}: {each.line()}")
+            time, line = f"{self.seconds / len(self.results):.3f}", xml_text(f"{each.status}: {each.line()}")
             case = ElementTree.SubElement(suite, "testcase", classname=each.component, name=each.rule, time=time)
             if each.status not in (PASS, OFF):
-                proof = _plain(f"\n{self._proof(each)}") if each.status == FAIL else ""
+                proof = xml_text(f"\n{self._proof(each)}") if each.status == FAIL else ""
                 ElementTree.SubElement(case, "failure", type=each.status, message=line).text = line + proof
             elif each.status == OFF:
                 ElementTree.SubElement(case, "skipped", message=line).text = line
         for store, why in self._unshown().items():
             case = ElementTree.SubElement(suite, "testcase", classname=store, name="successor", time="0")
-            ElementTree.SubElement(case, "failure", type=UNKNOWN, message=_plain(why))
+            ElementTree.SubElement(case, "failure", type=UNKNOWN, message=xml_text(why))
         for case in suite.iter("testcase") if among_others else ():
             case.set("classname", f"{printable(self.title)}.{case.get('classname')}")
         return suite

@@ -11,7 +11,7 @@ from chaosblink.history import LOCUST, OWN_LOAD
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.service import Phase
 from chaosblink.judgement.impact.served import Served
-from chaosblink.report.verdict_view import amount
+from chaosblink.report.wording import amount
 
 USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
 """The clients that stand for users, and their names in a table."""

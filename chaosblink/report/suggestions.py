@@ -1,24 +1,39 @@
-"""Says what to paste, and where, so that later runs accept a failure but notice when it gets worse."""
+"""Says what to paste, and where, so that later runs accept a failure but notice when it gets worse.
+
+A platform file can accept lost writes (`may_lose`) and broken rules (`rules_off`). Any other failure gets a line for
+the list of known failures, with a ceiling that leaves room for variation.
+"""
 
 from __future__ import annotations
 
+import json
+import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import date, timedelta
+from typing import NamedTuple
 
 import yaml
 
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import names
-from chaosblink.judgement.deciding import known
-from chaosblink.judgement.deciding.ceilings import harm_of
-from chaosblink.judgement.deciding.known_failures import may_be_known
-from chaosblink.judgement.deciding.outcome_facts import Facts
-from chaosblink.judgement.harm import HARM, SPOILT_BY_LOSS
-from chaosblink.judgement.impact.rulings import FAIL, key, word_of
+from chaosblink.judgement.deciding.ceilings import counts_clients, is_time, worst_figure
+from chaosblink.judgement.deciding.known import may_be_known
+from chaosblink.judgement.deciding.outcome import Grounds, Outcome
+from chaosblink.judgement.harm import SPOILT_BY_LOSS
 from chaosblink.judgement.promises import Promise
-from chaosblink.report.verdict_view import Row, _is_conformance, class_of
+from chaosblink.recording.verdicts import FAIL, Verdict
+from chaosblink.report.wording import class_of
 
+_OFFERED_FOR = timedelta(days=30)
+_HEADROOM = 2
+"""An offered ceiling is this multiple of the worst round, because rounds often differ by half."""
+_OPERATIONS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
+"""The units that vary with load and timing. In any other, such as leader changes, one more is a new failure."""
+_FEW = 3
+"""An offered count of operations is at least this much above the worst round, because small counts vary most."""
 _LONGEST_S = 999
 """The longest time that a platform file takes."""
 _FOR_KNOWN = (
@@ -26,8 +41,6 @@ _FOR_KNOWN = (
     "for lost writes, it is a time span:"
 )
 _NOT_OFFERED = "No line is offered for a total loss, a harm without a measure, or missing evidence."
-Place = tuple[str, str]
-"""A section of the platform file, and an entry in it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,70 +51,115 @@ class Suggestion:
     lines: list[str]
 
 
-def entries(facts: Facts, failing: list[Row]) -> dict[str, str]:
+class _Place(NamedTuple):
+    """Where a setting goes in the platform file. Without an `entry`, it belongs to the section itself."""
+
+    section: str
+    entry: str
+
+
+def suggestions(outcome: Outcome) -> list[Suggestion]:
+    """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
+    grounds, failing, lines = outcome.grounds, outcome.failing_promises, known_lines(outcome)
+    acceptable = [each for each in failing if each.key in lines]
+    may_lose, accepted = _may_lose(acceptable, grounds)
+    has_platform_file = any(each.source == "the platform file" for each in grounds.promises.values())
+    rules = [each for each in acceptable if has_platform_file and each.is_conformance and each.key not in accepted]
+    accepted |= {each.key for each in rules}
+    rules_off = ["rules_off:", *(f"  {each.promise}: YOUR REASON" for each in rules)] if rules else []
+
+    offers = []
+    if may_lose:
+        sentence = "To accept such a loss instead, merge this into your platform file:"
+        offers.append(Suggestion(sentence, [*_as_yaml(may_lose), *rules_off]))
+    elif rules_off:
+        offers.append(Suggestion("To accept a broken rule, merge this into your platform file:", rules_off))
+    if others := [line for key, line in lines.items() if key not in accepted]:
+        offers.append(Suggestion(_FOR_KNOWN, others))
+    remaining = [each.key.lstrip("/") for each in failing if each.key not in lines]
+    remaining += [each.id for each in grounds.failures]
+    if offers and remaining:
+        offers.append(Suggestion(f"The run would still fail because of {names(remaining)}. {_NOT_OFFERED}", []))
+    return offers
+
+
+def known_lines(outcome: Outcome) -> dict[str, str]:
     """Return the line for `--known` of each failure that may be accepted, by `experiment/promise`."""
-    ruined = {row["experiment"] for row in failing if harm_of(row).get("total_loss")}
-    broken = [row for row in failing if word_of(row) == FAIL and row["experiment"] not in ruined]
-    bounded = [row for row in broken if not row["unit"] or _has_limit(row, facts.checkers.get(row["promise"]))]
-    return {key(row): known.entry_for(key(row), row, facts.day) for row in bounded if may_be_known(row, facts.checkers)}
+    failing, checkers = outcome.failing_promises, outcome.grounds.checkers
+    ruined = {each.experiment for each in failing if each.measured.harm and each.measured.harm.total_loss}
+    broken = [each for each in failing if each.verdict == FAIL and each.experiment not in ruined]
+    bounded = [each for each in broken if not each.unit or _has_limit(each, checkers.get(each.promise))]
+    return {each.key: _known_line(each, outcome.grounds.day) for each in bounded if may_be_known(each, checkers)}
 
 
-def _has_limit(row: Row, checked_by: str | None) -> bool:
+def _has_limit(verdict: Verdict, checked_by: str | None) -> bool:
     """Return whether a ceiling can limit the harm. A bare count of lost items cannot, because it may be all of them."""
     is_loss = checked_by and checker(checked_by).is_about_loss
-    return bool(known._offered_ceiling(row) and (harm_of(row) or not is_loss))
+    return bool(_ceiling(verdict) and (verdict.measured.harm or not is_loss))
 
 
-def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
-    """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
-    lines = entries(facts, failing)
-    left = [key(row).lstrip("/") for row in failing if key(row) not in lines] + [each.id for each in facts.failures]
-    seconds: dict[Place, int] = {}
-    acceptable = [row for row in failing if key(row) in lines and row["promise"] in facts.promises]
-    for row in acceptable:
-        place = _place(row, facts.promises[row["promise"]])
-        if place and (allowed := known._seconds_with_room(row["measured"][HARM]["ms"])) <= _LONGEST_S:
+def _known_line(verdict: Verdict, day: date) -> str:
+    promise = verdict.key if re.fullmatch(r"\w[\w./-]*", verdict.key) else json.dumps(verdict.key, ensure_ascii=False)
+    rest = f"until: {day + _OFFERED_FOR}, reason: Seen on {day}"
+    if not (ceiling := _ceiling(verdict)):
+        return f"- {{promise: {promise}, {rest}}}  # it has no figure, so this covers any failure"
+    return f"- {{promise: {promise}, ceiling: {ceiling}, {rest}}}"
+
+
+def _ceiling(verdict: Verdict) -> str:
+    """Return a ceiling with room for variation; empty if no figure measures the harm."""
+    if (worst := worst_figure(verdict)) is None:
+        return ""
+    if harm := verdict.measured.harm:
+        return "" if harm.ms is None else f"{_seconds_with_room(harm.ms)}s"
+    if is_time(verdict):
+        return f"{_seconds_with_room(worst)}s"
+    if verdict.unit.startswith(_OPERATIONS):
+        return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))
+    return "" if counts_clients(verdict) else str(math.ceil(worst))
+
+
+def _seconds_with_room(ms: float) -> int:
+    """Return whole seconds that leave room for variation; above 10 s, a multiple of five."""
+    seconds = max(1, math.ceil(_HEADROOM * ms / 1000))
+    return seconds if seconds <= 10 else 5 * math.ceil(seconds / 5)
+
+
+def _may_lose(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Place, int], set[str]]:
+    """Return the seconds of `may_lose` for each place, and the keys of the failures that these would accept."""
+    promised = [each for each in failures if each.promise in grounds.promises]
+    seconds: dict[_Place, int] = {}
+    accepted = set()
+    for verdict in promised:
+        harm, place = verdict.measured.harm, _place(verdict, grounds.promises[verdict.promise])
+        if place and harm and harm.ms is not None and (allowed := _seconds_with_room(harm.ms)) <= _LONGEST_S:
             seconds[place] = max(allowed, seconds.get(place, 0))
-            del lines[key(row)]
-    for row in acceptable:
-        if ("experiments", row["experiment"]) in seconds and checker(facts.checkers[row["promise"]]) in SPOILT_BY_LOSS:
-            del lines[key(row)]
-    found = []
-    if seconds:
-        found.append(Suggestion("To accept such a loss instead, merge this into your platform file:", _yaml(seconds)))
-    if any(each.source == "the platform file" for each in facts.promises.values()):
-        rules = [row for row in failing if _is_conformance(row) and key(row) in lines]
-        lines = {name: line for name, line in lines.items() if name not in map(key, rules)}
-        off = ["rules_off:", *(f"  {row['promise']}: YOUR REASON" for row in rules)] if rules else []
-        if off and found:
-            found[0].lines.extend(off)
-        elif off:
-            found.append(Suggestion("To accept a broken rule, merge this into your platform file:", off))
-    if lines:
-        found.append(Suggestion(_FOR_KNOWN, [*lines.values()]))
-    if found and left:
-        found.append(Suggestion(f"The run would still fail because of {names(left)}. {_NOT_OFFERED}", []))
-    return found
+            accepted.add(verdict.key)
+    for verdict in promised:
+        is_spoilt = checker(grounds.checkers[verdict.promise]) in SPOILT_BY_LOSS
+        if is_spoilt and _Place("experiments", verdict.experiment) in seconds:
+            accepted.add(verdict.key)
+    return seconds, accepted
 
 
-def _place(row: Row, promise: Promise) -> Place | None:
+def _place(verdict: Verdict, promise: Promise) -> _Place | None:
     """Return where a `may_lose` would replace this promise with one that bounds the loss."""
-    store = harm_of(row).get("may_lose")
-    is_watch = row["experiment"] == "watched-maintenance"
-    if not store or not (is_watch or promise.source == "the platform file") or row["experiment"].endswith("storm"):
+    store = verdict.measured.harm.may_lose if verdict.measured.harm else ""
+    is_watch = verdict.experiment == "watched-maintenance"
+    if not store or not (is_watch or promise.source == "the platform file") or verdict.experiment.endswith("storm"):
         return None
     if store.startswith(OWN_PATH):
-        return "paths", store.removeprefix(OWN_PATH)
+        return _Place("paths", store.removeprefix(OWN_PATH))
     if not class_of(store).entry.takes_may_lose:
         return None
     if is_watch:  # the experiment's entry would apply to every store
-        return store, ""
-    return ("experiments", row["experiment"]) if promise.arguments["stores"] == "under-fault" else None
+        return _Place(store, "")
+    return _Place("experiments", verdict.experiment) if promise.arguments["stores"] == "under-fault" else None
 
 
-def _yaml(seconds: Mapping[Place, int]) -> list[str]:
+def _as_yaml(seconds: Mapping[_Place, int]) -> list[str]:
     content: dict[str, dict[str, object]] = {}
-    for (section, name), allowed in seconds.items():
+    for (section, entry), allowed in seconds.items():
         setting = {"may_lose": f"{allowed}s"}
-        content.setdefault(section, {}).update({name: setting} if name else setting)
+        content.setdefault(section, {}).update({entry: setting} if entry else setting)
     return yaml.safe_dump(content, default_flow_style=None, allow_unicode=True).splitlines()

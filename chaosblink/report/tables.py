@@ -10,7 +10,7 @@ from chaosblink.judgement.impact.measured import PathFigures, total
 from chaosblink.judgement.impact.stages import STAGES
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.staged import Hit
-from chaosblink.report.verdict_view import amount
+from chaosblink.report.wording import amount
 
 EVIDENCE = 300
 """Characters of a log line that the page shows; the timeline has all of it."""

@@ -16,17 +16,16 @@ from rich.table import Column
 from rich.text import Text
 
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
-from chaosblink.judgement.verdicts import Verdict
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.report import console as report_console
-from chaosblink.report.cells.answer import Answer
+from chaosblink.report.cells import Cell
 from chaosblink.report.console import RunBar
-from chaosblink.report.diagnosis.broken import Broken, _urgency, alike, reasons
+from chaosblink.report.diagnosis.broken import Broken, alike, reasons, urgency
 from chaosblink.report.diagnosis.causes import Diagnosis
 from chaosblink.report.overview import view
-from chaosblink.report.overview.fault_row import Fault
+from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary, all_reasons, headline
-from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, title
+from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, title
 from chaosblink.system.environment import MAILBOX
 from chaosblink.system.terminal import is_verbose
 
@@ -95,7 +94,7 @@ class Terminal:
             reasons.setdefault("" if verdict.verdict == PASS else verdict.why, []).append(verdict)
         for why, sharing in reasons.items():
             for verdict in sharing:
-                worst = verdict.measured.get("max")
+                worst = verdict.measured.max
                 took = f" ({seconds(worst)})" if worst and verdict.unit.startswith("ms") else ""
                 mark = Text(f"{SYMBOLS[verdict.verdict]} ", COLOURS[verdict.verdict])
                 self._console.print(indented(mark + Text(verdict.sentence + took), 2))
@@ -159,7 +158,7 @@ def _print_notes(notes: Iterable[view.Note], console: Console) -> None:
         )
 
 
-def _details(fault: Fault) -> list[view.Note]:
+def _details(fault: FaultRow) -> list[view.Note]:
     """Return what the page folds away, as far as it is asked for or no diagnosis explains the fault."""
     if is_verbose():
         return view.details(fault, in_full=True)
@@ -175,7 +174,7 @@ def _print_failures(summary: Summary, console: Console) -> None:
     leading = [each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in told]
     others = [*summary.broken, *(each for fault in summary.faults for each in view.undiagnosed(fault))]
     every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(others))
-    every.sort(key=lambda each: _urgency(each[0]))
+    every.sort(key=lambda each: urgency(each[0]))
     listed = [each for position, each in enumerate(every) if position < LISTED or each[0].lost_data or is_verbose()]
     last = {broken.reproduce: broken for broken, _ in listed}
     for broken, more in listed:
@@ -258,7 +257,7 @@ def markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
         yield f"\n{plain(_stand_ins(summary))}"
 
 
-def _markdown_table(faults: Sequence[Fault]) -> Iterator[str]:
+def _markdown_table(faults: Sequence[FaultRow]) -> Iterator[str]:
     shown = view.columns(faults)
     yield f"\n| | {' | '.join(['When this happens', *shown.values()])} |\n|---|---|{'---|' * len(shown)}"
     for fault in faults:
@@ -271,7 +270,7 @@ def _markdown_table(faults: Sequence[Fault]) -> Iterator[str]:
             yield f"| {SYMBOLS[line.verdict]} | {' | '.join([first, *cells])} |"
 
 
-def _markdown_cell(answer: Answer) -> str:
+def _markdown_cell(answer: Cell) -> str:
     strong, (figure, terms) = "**" if answer.verdict == FAIL else "", view.cell(answer)
     return f"{strong}{plain(figure)}{strong}" + (terms and f"<br><sub>{plain(terms)}</sub>")
 

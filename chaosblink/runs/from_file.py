@@ -30,7 +30,7 @@ from chaosblink.injection.guardian import Guardian, removing_secrets
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, fault_names
 from chaosblink.instances import PlatformError, refuse
-from chaosblink.judgement.deciding.outcome import BROKEN
+from chaosblink.judgement.deciding.outcome_rules import BROKEN
 from chaosblink.platforms import in_cluster, open_target
 from chaosblink.platforms.file import platform_file
 from chaosblink.platforms.file.platform_file import Parts, seconds

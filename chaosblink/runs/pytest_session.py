@@ -7,16 +7,14 @@ from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
-from chaosblink.judgement.checkers.finding import Judgement
 from chaosblink.judgement.deciding import outcome
-from chaosblink.judgement.impact import rulings
-from chaosblink.judgement.impact.rulings import NOT_RUN, NOT_TIMED
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.publish import joining
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording import own_tests
 from chaosblink.recording.recorded_run import is_strict
-from chaosblink.report.verdict_view import sentence
+from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, TESTS, Judgement
+from chaosblink.report.wording import sentence
 
 _LONGEST = 600
 """Characters of a test's message in the report."""
@@ -32,10 +30,10 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
         print(f"report: {page}")
     ended = outcome.decide(folder)
     failures = {
-        rulings.key(row).lstrip("/"): f"{sentence(row)}: {row['verdict']}: {row['why']}\nreport: {page}"
-        for row in ended.rows
-        if rulings.key(row) in ended.failing
-        if row.get("component") != own_tests.TESTS or not any(test["failed"] for test in tests)
+        row.key.lstrip("/"): f"{sentence(row)}: {row.verdict}: {row.why}\nreport: {page}"
+        for row in ended.verdicts
+        if row.key in ended.failing
+        if row.component != TESTS or not any(test["failed"] for test in tests)
     }
     return {"exit_code": ended.code, "text": text.getvalue().strip(), "failures": failures}
 

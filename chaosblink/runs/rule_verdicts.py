@@ -2,27 +2,26 @@
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from dataclasses import asdict
 from pathlib import Path
 
 from chaosblink.conformance.live import apply_rules
 from chaosblink.judgement.checkers.facts import Fact, What, names
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, Word
 from chaosblink.platforms import Target
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.kubernetes.names import MOUNTED, WITHOUT_RULES, in_pod
+from chaosblink.recording import verdicts
+from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.rule_results import FAIL, OFF, PASS, UNKNOWN, RuleResult
+from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 from chaosblink.runs.for_pytest import PYTEST
-from chaosblink.system import text_files
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN_S = 15.0
 """Seconds in which a rule may begin to hold. After a restart, a failover manager needs one of its cycles."""
-_WORDS: dict[str, Word] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
+_WORDS: dict[str, Judgement] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
 
 
 def are_wanted() -> bool:
@@ -54,8 +53,8 @@ def failing(results: Iterable[RuleResult]) -> list[str]:
 
 def store(results: list[RuleResult], command: str, run: Path) -> None:
     """Write the rules' verdicts into a run's folder, unless no rule applies. `command` applies them again."""
-    if stored := [asdict(verdict(each, command)) for each in results]:
-        text_files.write_text(run / CONFORMANCE, json.dumps(stored, indent=1, ensure_ascii=False) + "\n")
+    if results:
+        verdicts.write(run / CONFORMANCE, [verdict(each, command) for each in results])
 
 
 def verdict(result: RuleResult, command: str) -> Verdict:
@@ -63,14 +62,14 @@ def verdict(result: RuleResult, command: str) -> Verdict:
     said = {PASS: "", OFF: f"turned off: {result.why}"}
     why = said.get(result.status, result.line().removeprefix(f"{result.component}: "))
     return Verdict(
-        experiment="conformance",
+        experiment=SUITES,
         promise=result.rule,
         sentence=result.title,
         component=result.component,
         bound=None,
         configured_bound=None,
         unit="",
-        measured={"rounds": [], "median": None, "max": None, "n": 0},
+        measured=Measured(),
         verdict=_WORDS.get(result.status, "not run"),
         why=why,
         evidence=[CONFORMANCE],

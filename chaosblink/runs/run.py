@@ -21,7 +21,8 @@ from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import attempts, promises, reruns, verdicts
 from chaosblink.judgement.deciding import known
-from chaosblink.judgement.deciding.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
+from chaosblink.judgement.deciding.outcome import decide, not_confirmed
+from chaosblink.judgement.deciding.outcome_rules import BROKEN, INTERRUPTED
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
@@ -29,7 +30,8 @@ from chaosblink.publish.outputs import render
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.run_facts import ASKED_FOR
-from chaosblink.report import highest_load
+from chaosblink.recording.verdicts import Verdict
+from chaosblink.report import highest_load, outcome_words
 from chaosblink.report.overview import scope, summary
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import capacity, default_load, for_pytest, health_check, load_search, rates, run_folder
@@ -90,7 +92,7 @@ def on(
         return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
     code = _once(target, chosen, options, folder, earlier, afterwards)
-    if not options.confirm or code != BROKEN or decide(folder).beyond:
+    if not options.confirm or code != BROKEN or decide(folder).grounds.known.above_ceiling:
         return code
     if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
@@ -105,7 +107,7 @@ def _passed_again(first: Path, repeated: tuple[str, ...]) -> None:
     with circumstances.changed(first) as stored:
         stored.passed_again = not_confirmed(decide(first), decide(reruns.second(first)), repeated)
     click.echo(f"The first run failed, and its report stays so: {render(first)}")
-    click.echo("\n".join(decide(first).notes))
+    click.echo("\n".join(outcome_words.notes(decide(first))))
 
 
 def _once(
@@ -124,7 +126,7 @@ def _once(
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
             _try_suites(session)
-        if afterwards and not read_run(folder).plan.get(verdicts.STOPPED):
+        if afterwards and not read_run(folder).plan.get("stopped"):
             terminal.close()
             with circumstances.under_way(folder):
                 afterwards(folder)
@@ -145,7 +147,9 @@ def _try_suites(session: Session) -> None:
         added = {each.result for each in own_tests.read(session.folder) if each not in before}
         if code and not (code == BROKEN and added & {"fail", "unknown"}):
             why = f"the suite `{name}` ended with exit code {code}"
-            circumstances.fail(session.folder, circumstances.Failure(f"{name}-tests-pass", "Your own tests pass", why))
+            circumstances.fail(
+                session.folder, circumstances.RunFailure(f"{name}-tests-pass", "Your own tests pass", why)
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +157,7 @@ class Recording:
     """The verdicts on one experiment's rounds."""
 
     experiment: str
-    verdicts: list[verdicts.Verdict]
+    verdicts: list[Verdict]
 
     def keeps(self, promise: str) -> None:
         """Raise AssertionError with what was measured, unless the promise was kept in every round."""
@@ -256,14 +260,14 @@ class Session:
             self._recordings[name] = Recording(name, judged or self._judge(name)[0])
         return self._recordings[name]
 
-    def _judge(self, name: str) -> tuple[list[verdicts.Verdict], dict[int, attempts.Cause]]:
+    def _judge(self, name: str) -> tuple[list[Verdict], dict[int, attempts.Cause]]:
         """Return an experiment's verdicts so far, and the planned rounds that need another attempt."""
         recorded, promised = read_run(self.folder, only=name), promises.of_run(self.folder)
         checked = verdicts.check_rounds(recorded, recorded.experiments[0], promised)
         judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promised, checked)
         return judged, attempts.due(checked, self._strict, self._slow_machine)
 
-    def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> list[verdicts.Verdict]:
+    def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> list[Verdict]:
         """Run the rounds, repeat each up to twice if it needs another attempt, and return the verdicts."""
         due, repeats_left = planned, verdicts.TIMING_REPEATS if _can_repeat(chosen) else 0
         while True:

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 from math import comb
 from statistics import median
 
-from chaosblink.recording.releases import rate_in
 from chaosblink.recording.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
 from chaosblink.system.redaction import may_be_same
@@ -281,17 +280,11 @@ def _capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
 
 def _lighter(old: Snapshot, new: Snapshot) -> Iterator[Change]:
     """Yield a clear fall of the load, whether the user, the machine or a slower release has caused it."""
-    before, after = _offered(old), _offered(new)
+    before, after = old.offered_rate, new.offered_rate
     if before and after is not None and after < LIGHTER * before:
         was, now = (Figure("", "Requests a second", "", None, "pass", [load], False) for load in (before, after))
         why = f"the new run was an easier test, with {after:g} instead of {before:g} requests a second"
         yield Change("load", UNCLEAR, was, now, why)
-
-
-def _offered(run: Snapshot) -> float | None:
-    if run.offered is not None:
-        return run.offered
-    return rate_in(run.rates.get("Locust users", ""), run.capacity) or None
 
 
 def _refusal(old: Snapshot, new: Snapshot) -> str:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import os
 import tempfile
 import time
-import unicodedata
 from dataclasses import dataclass, field
-from datetime import UTC, date, datetime
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.recording import snapshot
 from chaosblink.recording.snapshot import FIGURES, Snapshot, started
+from chaosblink.recording.waivers import Waiver
 from chaosblink.signoff import files, keys
 from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
 from chaosblink.signoff.signers import GIT_SETTING, Signed, Signers
@@ -23,26 +22,6 @@ _NIGHT = "night.json"
 
 class NotVerified(PlatformError):
     """A run has no valid signature."""
-
-
-@dataclass(frozen=True, slots=True)
-class Waiver:
-    """A promise (`promise` or `experiment/promise`) that may be broken up to and including a day, in UTC."""
-
-    promise: str
-    until: date
-    reason: str
-    ceiling: str = ""
-    """The ceiling of the known failure that it was made from, with its unit."""
-
-    def covers(self, key: str) -> bool:
-        """Return whether the waiver is about this `experiment/promise`."""
-        return self.promise in (key, key.partition("/")[2])
-
-    @property
-    def expired(self) -> bool:
-        """Whether its last day is over."""
-        return self.until < datetime.now(UTC).date()
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,11 +81,6 @@ class Statement:
     """For each file that contains CRLF, its SHA-256 once git has turned those into LF."""
 
 
-def is_text(character: str) -> bool:
-    """Return whether a character is no control; no-break spaces and the joiners in names and emoji are text."""
-    return character.isprintable() or unicodedata.category(character) == "Zs" or character in "\u200c\u200d"
-
-
 def is_signed(run: Path) -> bool:
     """Return whether a folder holds a signature or a part of one, valid or not."""
     return any(os.path.lexists(run / name) for name in (STATEMENT, SIGNATURE))
@@ -116,14 +90,14 @@ def _is_night(folder: Path) -> bool:
     return os.path.lexists(folder / _NIGHT)
 
 
-def _sealed(run: Path) -> Path | None:
+def sealed(run: Path) -> Path | None:
     """Return the folder whose signature covers this one: itself, or a night around it."""
     return next(filter(is_signed, (run, *filter(_is_night, run.resolve().parents))), None)
 
 
 def check_unsigned(run: Path) -> None:
     """Raise PlatformError if writing into the folder would break a signature."""
-    if signed := _sealed(run):
+    if signed := sealed(run):
         raise PlatformError(f"{signed} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
 
 

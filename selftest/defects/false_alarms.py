@@ -14,10 +14,11 @@ import click
 from chaosblink.cli.options import clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.verdicts import Verdict, judge_experiment
+from chaosblink.judgement.verdicts import judge_experiment
 from chaosblink.recording.files import RUN
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.run_facts import SHARDS
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.system.locations import RUNS
 from selftest.defects.planting import PLANTED
 

@@ -14,12 +14,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 from xml.etree import ElementTree
 
 from blinkchamber.local.bring_up import down
 from blinkchamber.local.target import state_of
 from chaosblink.judgement import verdicts
+from chaosblink.recording.verdicts import StoredFact
 from chaosblink.system.environment import for_tools
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.locations import ROOT
@@ -39,8 +39,8 @@ PLANTED = " with a planted defect"
 """Follows the commit in run.json, so that no reader mistakes the run for one of the sound platform."""
 WITHIN_S = 1200
 """Seconds for one command: twice the limit of an experiment."""
-Result = tuple[str, str, *tuple[dict[str, Any], ...]]
-"""The verdict on a defect's promise, and its reason."""
+Result = tuple[str, str, *tuple[StoredFact, ...]]
+"""The verdict on a defect's promise, its reason, and its facts."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ import re
 import shlex
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
@@ -17,18 +17,17 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.downtime import downtimes
-from chaosblink.judgement.impact.rulings import FAIL, NOT_TIMED, UNKNOWN, Judged, word_of
-from chaosblink.judgement.verdicts import judge, read_verdicts
-from chaosblink.recording.files import PLAN
+from chaosblink.judgement.impact.fault import data_of
+from chaosblink.judgement.impact.service import logins_of
+from chaosblink.judgement.verdicts import by_experiment, judge, read_verdicts
+from chaosblink.recording.files import PLAN, VERDICTS
 from chaosblink.recording.recorded_run import Run, check_folder, is_strict, read_run
 from chaosblink.recording.run_facts import SHARDS
-from chaosblink.report.cells.answer import AFTER, NOT_MEASURED, Answer
+from chaosblink.recording.verdicts import FAIL, NOT_TIMED, UNKNOWN, Verdict
+from chaosblink.report.cells import AFTER, NOT_MEASURED, data_cell, logins_cell
 from chaosblink.report.conditions import text
-from chaosblink.report.overview import answers
-from chaosblink.report.overview.judged_run import with_promises
-from chaosblink.report.rounds.figures import ExperimentFigures, measure_run
+from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures, measure_run
 from chaosblink.report.terminal import plain
-from chaosblink.report.verdict_view import Row
 from chaosblink.system import text_files, yaml_files
 from chaosblink.system.locations import EXPERIMENTS, ROOT
 
@@ -45,7 +44,7 @@ class Result:
 
     run: Run
     figures: ExperimentFigures
-    judged: list[Judged]
+    judged: list[Verdict]
     outcome: str
     run_outcome: str
 
@@ -61,19 +60,18 @@ Results = Sequence[Result]
 def read(folder: Path) -> list[Result]:
     """Return a run's experiments with the verdicts that it gave; a run that ended without any is judged now."""
     recorded = read_run(folder)
-    verdicts = read_verdicts(folder) if (folder / "verdicts.json").exists() else judge(folder, recorded=recorded)
-    rows = [asdict(verdict) for verdict in verdicts]
+    verdicts = read_verdicts(folder) if (folder / VERDICTS).exists() else judge(folder, recorded=recorded)
     run, experiments = measure_run(recorded)
-    promised, whole = with_promises(run, rows), _outcome(rows, experiments)
+    promised, whole = by_experiment(verdicts), _outcome(verdicts, experiments)
     return [
         Result(run, each, promised.get(each.name, []), _outcome(mine, [each]), whole)
         for each in experiments
-        for mine in [[row for row in rows if row["experiment"] == each.name]]
+        for mine in [[one for one in verdicts if one.experiment == each.name]]
     ]
 
 
-def _outcome(verdicts: list[Row], experiments: Iterable[ExperimentFigures]) -> str:
-    words = {word_of(verdict) for verdict in verdicts}
+def _outcome(verdicts: list[Verdict], experiments: Iterable[ExperimentFigures]) -> str:
+    words = {verdict.verdict for verdict in verdicts}
     applies = (FAIL in words, any(map(_interrupted, experiments)), UNKNOWN in words, NOT_TIMED in words, True)
     return OUTCOMES[applies.index(True)]
 
@@ -163,7 +161,7 @@ def _rounds(results: Results) -> str:
 def _without_writes(results: Results) -> str:
     """Return the median and the worst round, those that did not count included, and the bound."""
     found = [downtimes(each.judged, each.figures.rounds)[0] for each in results]
-    rounds = [away for each in found for away in (*each.rounds, *each.aside)]
+    rounds = [away for each in found for away in (*each.rounds, *each.not_counted)]
     if not rounds:
         return NOT_MEASURED
     bounds = (seconds(each.bound) + AFTER.get(each.checker, "") for each in found if each.bound)
@@ -173,7 +171,7 @@ def _without_writes(results: Results) -> str:
 
 
 def _without_logins(results: Results) -> str:
-    every = [answers.logins(each.judged, [one]).figures for each in results for one in each.figures.rounds]
+    every = [logins_cell(logins_of(each.judged, [one])).figures for each in results for one in each.figures.rounds]
     times = [ms for figures in every if (ms := figures.get("down")) is not None]
     if not times:
         return NOT_MEASURED
@@ -188,20 +186,19 @@ def _median_and_worst(times: Sequence[float], all_ended: bool) -> str:
     return said if middle == worst else f"{middle.removesuffix(' s')} / {said}"
 
 
-def _answer(question: Callable[..., Answer], results: Results) -> Answer:
+def _pooled(results: Results) -> tuple[list[Verdict], list[RoundFigures]]:
+    """Return the verdicts and rounds of all runs in which the fault hit."""
     hit = [each for each in results if _rounds([each]) != "0"]
-    return question(
-        [pair for each in hit for pair in each.judged], [one for each in hit for one in each.figures.rounds]
-    )
+    return [verdict for each in hit for verdict in each.judged], [one for each in hit for one in each.figures.rounds]
 
 
 def _logins(results: Results) -> str:
-    found = _answer(answers.logins, results)
+    found = logins_cell(logins_of(*_pooled(results)))
     return "; ".join([*(found.remarks or [found.measured]), *found.details])
 
 
 def _lost(results: Results) -> str:
-    found = _answer(answers.data, results)
+    found = data_cell(data_of(*_pooled(results)))
     kinds = [line for line in found.details if not line.endswith("not tested")]
     if kinds and not (found.figures.get("phantom") or found.figures.get("duplicate")) and _only_redis(results):
         return "; ".join(kinds)

@@ -39,7 +39,7 @@ def test_retaken_leader_key(version: str, tmp_path: Path, told: list[str]) -> No
     run = Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).parent
     verdicts = {each.promise: each for each in read_verdicts(run)}
     lost = verdicts["nothing-acknowledged-is-lost"]
-    told.append(f"{lost.measured['max']} acknowledged writes lost")
+    told.append(f"{lost.measured.max} acknowledged writes lost")
     assert verdicts["fault-bites"].verdict == "pass", done.stdout
     assert lost.verdict == ("fail" if version == BAD else "pass"), done.stdout
     [fault] = summary.read(run).faults

@@ -18,7 +18,7 @@ def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(earlier_run):
     then = json.loads((run / "verdicts.json").read_text())
     assert "format" not in json.loads((run / "run.json").read_text())
     now = [
-        {name: getattr(verdict, name) for name in then[0]} | {"measured": {"rounds": verdict.measured["rounds"]}}
+        {name: getattr(verdict, name) for name in then[0]} | {"measured": {"rounds": verdict.measured.rounds}}
         for verdict in judge(run)
     ]
     # That release left out the round that it repeated. Its figures count now, before those of the repeat.

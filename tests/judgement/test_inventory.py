@@ -11,6 +11,7 @@ import pytest
 
 from chaosblink.judgement.verdicts import WHOLE, write_verdicts
 from chaosblink.recording import circumstances, inventory, own_tests
+from chaosblink.recording.files import CIRCUMSTANCES, INVENTORY
 from chaosblink.runs import evidence
 from chaosblink.system.text_files import FileError
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
@@ -38,7 +39,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(params=["with an inventory", "of an earlier release"])
 def run(request: pytest.FixtureRequest, whole: Path, tmp_path: Path) -> Path:
-    ignored = [] if request.param == "with an inventory" else [inventory.FILE]
+    ignored = [] if request.param == "with an inventory" else [INVENTORY]
     return shutil.copytree(whole, tmp_path / "run", ignore=shutil.ignore_patterns(*ignored))
 
 
@@ -71,7 +72,7 @@ def test_a_loss_counts_until_the_file_is_restored(
 ) -> None:
     damage(run / name)
     assert words(run)[WHOLE] == words(run)[WHOLE] == "unknown"
-    shutil.copytree(whole, run, dirs_exist_ok=True, ignore=shutil.ignore_patterns(inventory.FILE, "verdicts.json"))
+    shutil.copytree(whole, run, dirs_exist_ok=True, ignore=shutil.ignore_patterns(INVENTORY, "verdicts.json"))
     assert words(run) == {}
 
 
@@ -119,9 +120,9 @@ def test_a_failure_outlives_a_recording_that_no_longer_shows_it(run: Path) -> No
 
 
 def test_a_killed_run_needs_its_circumstances(whole: Path, tmp_path: Path) -> None:
-    run = shutil.copytree(whole, tmp_path / "run", ignore=shutil.ignore_patterns(inventory.FILE, "verdicts.json"))
+    run = shutil.copytree(whole, tmp_path / "run", ignore=shutil.ignore_patterns(INVENTORY, "verdicts.json"))
     with circumstances.under_way(run):
-        killed = shutil.copytree(run, tmp_path / "killed", ignore=shutil.ignore_patterns(circumstances.FILE))
+        killed = shutil.copytree(run, tmp_path / "killed", ignore=shutil.ignore_patterns(CIRCUMSTANCES))
     assert "circumstances.json is missing" in call(2, "report", killed)
 
 
@@ -133,6 +134,6 @@ def test_a_report_during_the_run_does_not_count(run: Path) -> None:
 
 
 def test_a_damaged_inventory_is_not_replaced(run: Path) -> None:
-    empty(run / inventory.FILE)
+    empty(run / INVENTORY)
     with pytest.raises(FileError, match=r"inventory\.json is damaged"):
         write_verdicts(run)

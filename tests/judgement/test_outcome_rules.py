@@ -4,15 +4,16 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.judgement.deciding.outcome_rules import Case, Rule, RunFailure, decide
+from chaosblink.judgement.deciding.outcome_rules import Consequence, RuleInput, decide
+from chaosblink.recording.circumstances import ENDS, RunFailure
 
-KEPT, BROKEN, UNKNOWN, NOT_RUN = Case("pass"), Case("fail"), Case("unknown"), Case("not run")
-LATE, NOT_TIMED = Case("fail", only_late=True), Case("not timed", only_late=True)
-TOO_SMALL, NEVER_BACK = replace(NOT_TIMED, too_small=True), Case("not timed", too_small=True)
-DATA_UNREAD = Case("not timed", essential=True)
-ITS_TEST = Case("fail", own_test=True, follows_promises=True)
-WORSE, NO_BASELINE = RunFailure("fail"), RunFailure(code=2)
-CRASHED, INTERRUPTED = RunFailure(code=2, ended_run=True), RunFailure(code=130)
+KEPT, BROKEN, UNKNOWN, NOT_RUN = RuleInput("pass"), RuleInput("fail"), RuleInput("unknown"), RuleInput("not run")
+LATE, NOT_TIMED = RuleInput("fail", only_late=True), RuleInput("not timed", only_late=True)
+TOO_SMALL, NEVER_BACK = replace(NOT_TIMED, too_small=True), RuleInput("not timed", too_small=True)
+DATA_UNREAD = RuleInput("not timed", essential=True)
+ITS_TEST = RuleInput("fail", own_test=True, follows_promises=True)
+WORSE, NO_BASELINE = RunFailure("worse", "", "", verdict="fail"), RunFailure("worse", "", "", code=2)
+CRASHED, INTERRUPTED = RunFailure(ENDS, "", "", code=2), RunFailure("suites-end", "", "", code=130)
 PLAIN, SLOW = {}, {"slow_machine": True}
 
 
@@ -32,11 +33,11 @@ MANUAL = {
     "every promise that ran was kept": ([KEPT, NOT_RUN], PLAIN, 0, "KEPT"),
     "a promise was broken": ([KEPT, BROKEN], PLAIN, 1, "BROKEN"),
     "a time was late": ([KEPT, LATE], PLAIN, 1, "BROKEN"),
-    "one of your tests failed": ([KEPT, Case("fail", own_test=True)], PLAIN, 1, "BROKEN"),
+    "one of your tests failed": ([KEPT, RuleInput("fail", own_test=True)], PLAIN, 1, "BROKEN"),
     "a figure is worse than the baseline": ([KEPT, WORSE], PLAIN, 1, "BROKEN"),
     "evidence is missing": ([KEPT, UNKNOWN], PLAIN, 1, "UNKNOWN"),
     "no promise was judged": ([NOT_RUN, NOT_TIMED], PLAIN, 1, "UNKNOWN"),
-    "your tests alone do not judge a run": ([Case("pass", own_test=True)], PLAIN, 1, "UNKNOWN"),
+    "your tests alone do not judge a run": ([RuleInput("pass", own_test=True)], PLAIN, 1, "UNKNOWN"),
     # A slow machine
     "a time could not be judged": ([KEPT, NOT_TIMED], PLAIN, 2, "INCONCLUSIVE"),
     "--slow-machine accepts that": ([KEPT, NOT_TIMED], SLOW, 0, "INCONCLUSIVE"),
@@ -69,7 +70,7 @@ MANUAL = {
 
 
 def decided(found, options):
-    cases, failures = ([each for each in found if isinstance(each, kind)] for kind in (Case, RunFailure))
+    cases, failures = ([each for each in found if isinstance(each, kind)] for kind in (RuleInput, RunFailure))
     return decide(cases, failures, **options)
 
 
@@ -80,4 +81,6 @@ def test_exit_code_and_headline(found, options, code, word):
 
 
 def test_every_rule_has_a_row():
-    assert {rule for found, options, *_ in MANUAL.values() for rule in decided(found, options).rules} == set(Rule)
+    assert {rule for found, options, *_ in MANUAL.values() for rule in decided(found, options).consequences} == set(
+        Consequence
+    )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -11,12 +10,12 @@ import pytest
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.reruns import _is_final, about_data, is_late, to_repeat
-from chaosblink.judgement.verdicts import Verdict, Word
+from chaosblink.recording.verdicts import Judgement, Measured, Verdict
 
 
-def _judged(folder: Path, *verdicts: tuple[str, str, Word], measured: float | None = 20_000) -> Path:
+def _judged(folder: Path, *verdicts: tuple[str, str, Judgement], measured: float | None = 20_000) -> Path:
     content = [
-        asdict(Verdict(experiment, promise, "", "", None, None, "", {"rounds": [20_000, measured]}, word, "", [], ""))
+        Verdict(experiment, promise, "", "", None, None, "", Measured([20_000, measured]), word, "", [], "").to_json()
         for experiment, promise, word in verdicts
     ]
     (folder / "verdicts.json").write_text(json.dumps(content))
@@ -47,7 +46,7 @@ def test_only_failed_experiments_are_repeated_and_only_once(tmp_path: Path) -> N
         ("plan", "unknown"),
     ],
 )
-def test_a_failure_that_no_rerun_can_excuse_stays(tmp_path: Path, promise: str, word: Word) -> None:
+def test_a_failure_that_no_rerun_can_excuse_stays(tmp_path: Path, promise: str, word: Judgement) -> None:
     run = _judged(tmp_path, ("redis-master-kill", "redis-writes-back", "fail"), ("redis-master-kill", promise, word))
     assert to_repeat(run) == ()
 
@@ -56,7 +55,7 @@ def test_a_good_run_needs_no_second_one(tmp_path: Path) -> None:
     assert to_repeat(_judged(tmp_path, ("vault-leader-kill", "vault-writes-back", "pass"))) == ()
 
 
-LATE: tuple[str, str, Word] = ("redis-master-kill", "redis-writes-back", "fail")
+LATE: tuple[str, str, Judgement] = ("redis-master-kill", "redis-writes-back", "fail")
 
 
 def test_on_a_slow_machine_late_times_cause_no_rerun(tmp_path: Path) -> None:
@@ -72,7 +71,7 @@ def test_a_known_loss_neither_causes_nor_prevents_a_rerun(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize(("time", "repeated"), [("fail", ()), ("not timed", ()), ("pass", ("vault-leader-kill",))])
 def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
-    tmp_path: Path, time: Word, repeated: tuple[str, ...]
+    tmp_path: Path, time: Judgement, repeated: tuple[str, ...]
 ) -> None:
     (tmp_path / "run.json").write_text(json.dumps({"options": {"strict": True}}))
     assert to_repeat(_judged(tmp_path, (*LATE[:2], time), ("vault-leader-kill", "fault-bites", "unknown"))) == repeated
@@ -88,9 +87,9 @@ def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
     ],
     ids=["data was lost", "it is unknown", "it never came back", "the leader changed twice"],
 )
-def test_a_slow_machine_excuses_nothing_else(broken: tuple[str, str, Word], measured: float | None) -> None:
+def test_a_slow_machine_excuses_nothing_else(broken: tuple[str, str, Judgement], measured: float | None) -> None:
     [promise] = [each for each in promises.load() if each.id == broken[1]]
-    assert not is_late(broken[2], {"rounds": [20_000, measured]}, promise.checker)
+    assert not is_late(broken[2], Measured([20_000, measured]), promise.checker)
 
 
 def test_the_data_checkers_exist_and_judge_no_times() -> None:

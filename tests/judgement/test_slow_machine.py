@@ -15,9 +15,10 @@ from chaosblink.history import Event, Operation
 from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.speed_before_fault import allowance
-from chaosblink.judgement.verdicts import Verdict, check_rounds, judge_experiment
+from chaosblink.judgement.verdicts import check_rounds, judge_experiment
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.verdicts import Verdict
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -59,7 +60,7 @@ def judged(*rounds: Round, promise: str = "redis-writes-back") -> Verdict:
 def test_a_late_time_that_the_machine_explains_is_not_timed_and_shows_its_figure() -> None:
     verdict = judged(back_after(8, signals(work=1.5)))
     assert verdict.verdict == "not timed"
-    assert verdict.measured["max"] == pytest.approx(8000, abs=20)
+    assert verdict.measured.max == pytest.approx(8000, abs=20)
     assert "work took 1.5 times as long" in verdict.why
 
 
@@ -144,7 +145,7 @@ def test_forty_seconds_for_a_promise_of_twelve_are_broken_on_any_machine_despite
     rounds = [recorded(40, MACHINES[name], issued), replace(recorded(5, signals(), 1, repeats=1), number=2)]
     [verdict] = judge_experiment(Run(Path()), RunExperiment("postgresql-primary-kill", rounds), [promise])
     assert (verdict.verdict, verdict.bound, verdict.not_counted) == ("fail", 12_000, {})
-    assert verdict.measured["rounds"] == pytest.approx([40_000, 5000], abs=30)
+    assert verdict.measured.rounds == pytest.approx([40_000, 5000], abs=30)
 
 
 @pytest.mark.parametrize(
@@ -249,7 +250,7 @@ def test_a_slow_machine_does_not_excuse_a_timer_that_outlasts_the_bound(detects_
 def test_a_repeat_for_another_cause_does_not_replace_a_late_round(name: str) -> None:
     verdict = judged(back_after(3 * BOUND_S - 0.1, MACHINES[name]), back_after(3, signals(), number=2, repeats=1))
     assert (verdict.verdict, verdict.not_counted) == ("not timed", {})
-    assert verdict.measured["rounds"] == pytest.approx([17_900, 3000], abs=20)
+    assert verdict.measured.rounds == pytest.approx([17_900, 3000], abs=20)
 
 
 def due(*rounds: Round, **options: bool) -> dict[int, attempts.Cause]:
@@ -268,7 +269,7 @@ def test_an_untimed_round_is_due_until_an_attempt_is_timed() -> None:
     rounds.append(back_after(4, number=4, repeats=1, retimes=True))
     verdict = judged(*rounds)
     assert (due(*rounds), verdict.verdict, list(verdict.not_counted)) == ({}, "pass", ["1", "3"])
-    assert verdict.measured["rounds"] == pytest.approx([3000, 4000], abs=20)
+    assert verdict.measured.rounds == pytest.approx([3000, 4000], abs=20)
     assert "work took 1.5 times as long" in verdict.not_counted["1"]
 
 
@@ -297,7 +298,7 @@ def test_a_good_time_of_late_clients_counts_only_through_another_try() -> None:
     late_clients, again = back_after(5.8, [stall(400)]), back_after(4, number=2, repeats=1)
     assert judged(late_clients).verdict == "not timed"
     verdict = judged(late_clients, again)
-    assert (verdict.verdict, verdict.measured["n"], list(verdict.not_counted)) == ("pass", 1, ["1"])
+    assert (verdict.verdict, verdict.measured.n, list(verdict.not_counted)) == ("pass", 1, ["1"])
     assert judged(back_after(3), back_after(5.8, [stall(400)], number=2, repeats=1)).verdict == "pass"
 
 

@@ -8,21 +8,16 @@ import subprocess
 import sys
 from collections.abc import Callable
 from copy import deepcopy
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from chaosblink.judgement.checkers.finding import Checker, Finding
-from chaosblink.judgement.verdicts import (
-    Verdict,
-    judge,
-    keeps,
-    read_verdicts,
-    write_verdicts,
-)
+from chaosblink.judgement.verdicts import judge, keeps, read_verdicts, write_verdicts
 from chaosblink.recording.files import APPLICATIONS
+from chaosblink.recording.verdicts import Measured, Verdict
 from tests.support import synthetic_run
 from tests.support.recordings.gold import PROMISES, _finding, _lean
 from tests.support.recordings.gold import gold as gold
@@ -102,8 +97,8 @@ def test_a_good_run_passes_and_says_everything(run: Path) -> None:
     writes = _one(verdicts, "postgresql-writes-back")
     assert (writes.experiment, writes.component, writes.bound, writes.unit) == (EXPERIMENT, "postgresql", 12000, "ms")
     assert writes.configured_bound == 11200
-    assert writes.measured["n"] == 1
-    assert writes.measured["max"] == writes.measured["median"] == writes.measured["rounds"][0]
+    assert writes.measured.n == 1
+    assert writes.measured.max == writes.measured.median == writes.measured.rounds[0]
     assert f"{EXPERIMENT}/round-01/history.jsonl" in writes.evidence
     assert writes.reproduce == "again 1"
 
@@ -139,8 +134,8 @@ def test_a_planned_round_or_experiment_that_is_missing_keeps_no_promise(run: Pat
     verdicts = judge(run)
     assert {verdict.verdict for verdict in verdicts} == {"unknown"}
     lost = _one([verdict for verdict in verdicts if verdict.experiment == EXPERIMENT], "postgresql-writes-back")
-    assert lost.measured["n"] == 1
-    assert lost.measured["rounds"][1] is None
+    assert lost.measured.n == 1
+    assert lost.measured.rounds[1] is None
     assert lost.why.startswith("round 2: ")
     assert "missing" in lost.why
     assert lost.reproduce == "again 2"
@@ -209,7 +204,7 @@ def test_a_disturbed_round_has_no_timing_but_its_integrity_counts(tmp_path: Path
     _add(tmp_path, gold, 1, _disturb_and_lose)
     verdicts = judge(tmp_path)
     writes = _one(verdicts, "postgresql-writes-back")
-    assert (writes.verdict, writes.measured["n"]) == ("not timed", 1)
+    assert (writes.verdict, writes.measured.n) == ("not timed", 1)
     assert "9400 ms late" in writes.why
     assert _one(verdicts, "nothing-acknowledged-is-lost").verdict == "fail"
     assert _one(verdicts, "one-failover").verdict == "pass"
@@ -232,8 +227,8 @@ def test_a_repeat_gives_a_disturbed_round_its_timing(tmp_path: Path, gold: Recor
     _add(tmp_path, gold, 2, None, repeats=1)
     verdicts = judge(tmp_path)
     writes = _one(verdicts, "postgresql-writes-back")
-    assert (writes.verdict, len(writes.measured["rounds"])) == ("pass", 1)
-    assert len(_one(verdicts, "nothing-acknowledged-is-lost").measured["rounds"]) == 2
+    assert (writes.verdict, len(writes.measured.rounds)) == ("pass", 1)
+    assert len(_one(verdicts, "nothing-acknowledged-is-lost").measured.rounds) == 2
 
 
 def test_a_round_with_late_clients_in_every_try_is_not_timed(tmp_path: Path, gold: Recording) -> None:
@@ -241,7 +236,7 @@ def test_a_round_with_late_clients_in_every_try_is_not_timed(tmp_path: Path, gol
     for number in (1, 2, 3):
         _add(tmp_path, gold, number, _disturb, **({} if number == 1 else {"repeats": 1}))
     writes = _one(judge(tmp_path), "postgresql-writes-back")
-    assert (writes.verdict, writes.measured["n"], list(writes.not_counted)) == ("not timed", 1, ["1", "2"])
+    assert (writes.verdict, writes.measured.n, list(writes.not_counted)) == ("not timed", 1, ["1", "2"])
 
 
 def test_every_round_must_keep_the_promise(tmp_path: Path, gold: Recording) -> None:
@@ -250,11 +245,11 @@ def test_every_round_must_keep_the_promise(tmp_path: Path, gold: Recording) -> N
         _add(tmp_path, gold, number, None)
     _add(tmp_path, gold, 2, BREAKAGES["slow"].spoil)
     writes = _one(judge(tmp_path), "postgresql-writes-back")
-    first, second, third = writes.measured["rounds"]
+    first, second, third = writes.measured.rounds
     assert writes.verdict == "fail"
     assert writes.why.startswith("round 2: ")
-    assert writes.measured["max"] == second > 12_000
-    assert writes.measured["median"] == first == third
+    assert writes.measured.max == second > 12_000
+    assert writes.measured.median == first == third
     assert "p95" not in writes.measured
     assert writes.reproduce == "again 2"
 
@@ -268,7 +263,7 @@ def _verdict(**changes: Any) -> Verdict:
         "bound": 12000,
         "configured_bound": None,
         "unit": "ms",
-        "measured": {"rounds": [5000.5, None, 13000.0], "median": 9000.2, "max": 13000.0, "n": 2},
+        "measured": Measured([5000.5, None, 13000.0], median=9000.2, max=13000.0, n=2),
         "verdict": "fail",
         "why": "round 3: away 13000 ms",
         "evidence": ["a/round-03/history.jsonl"],
@@ -296,7 +291,14 @@ def test_unknown_and_no_verdict_at_all_keep_nothing() -> None:
 
 def test_a_verdict_has_the_fields_of_the_contract() -> None:
     named = {"experiment", "promise", "bound", "configured_bound", "unit", "measured", "verdict", "why", "evidence"}
-    assert set(asdict(_verdict())) == named | {"reproduce", "sentence", "component", "not_counted", "seconds", "facts"}
+    assert set(_verdict().to_json()) == named | {
+        "reproduce",
+        "sentence",
+        "component",
+        "not_counted",
+        "seconds",
+        "facts",
+    }
 
 
 def test_a_promise_names_the_bound_of_the_target() -> None:

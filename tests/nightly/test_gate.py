@@ -12,7 +12,7 @@ from chaosblink import cli
 from chaosblink.experiments import experiment
 from nightly import nights, page, parts, results, steps
 from nightly.parts import CHAOSBLINK, Experiments, Size
-from nightly.rules import Rule
+from nightly.rules import Criterion
 from tests.support import synthetic_run
 from tests.support.nights import latest, night
 from tests.support.signoff.runs import _quick_reports, call, edit, trust  # noqa: F401
@@ -217,7 +217,7 @@ def test_only_a_whole_night_says_yes(home, size, answer):
     assert (found.answer.startswith(answer), found.whole_group) == (True, "platform" if answer == "Yes." else "")
 
 
-@pytest.mark.parametrize("rule", Rule)
+@pytest.mark.parametrize("rule", Criterion)
 def test_a_night_that_tested_less_or_something_else_is_not_whole(home, rule):
     found = {part.name: results.Result() for part in parts.named([parts.PLATFORM], Size())}
     found["gate"].add(rule, "it fell short")
@@ -255,7 +255,7 @@ def test_a_night_on_the_stand_in_passes_but_is_not_fit_for_release(home, key, pa
 
 def test_a_gate_on_the_stand_in_says_so_and_is_not_the_gate_on_zitadel(home, gate):
     result = gate("1", (*SHORT, "--gate-zitadel=release"))
-    assert "zitadel.program" in result.unmet[Rule.SAME_VALUES]
+    assert "zitadel.program" in result.unmet[Criterion.SAME_VALUES]
     box = latest(home).partition('<div class="whole')[2].partition('<p class="since">')[0]
     assert "Identity server: a stand-in, not ZITADEL. The chart is ours" in box
     assert "a stand-in, not ZITADEL" in latest(home, "summary.md")

@@ -8,7 +8,7 @@ import pytest
 from chaosblink.system.locations import ROOT
 from nightly import rules
 from nightly.parts import Size
-from nightly.rules import FAILED, INCOMPLETE, PASSED, Reply, Rule, Scope
+from nightly.rules import FAILED, INCOMPLETE, PASSED, Criterion, Reply, Scope
 
 ASKED = Scope("abc", "2.4", {"edge": "2"}, {"kill": 20, "pause": 1}, 22, conformance=True)
 
@@ -37,7 +37,7 @@ def test_what_was_not_asked_is_not_missed():
 
 
 def test_only_a_fault_of_the_platform_fails_a_part():
-    assert {rule for rule in Rule if rules.word_for(rule) == FAILED} == {
+    assert {rule for rule in Criterion if rules.word_for(rule) == FAILED} == {
         "steps-pass",
         "promises-kept",
         "nothing-is-worse",
@@ -71,5 +71,5 @@ def test_a_smaller_night_is_no_baseline(larger, smaller):
 
 def test_scripts_and_waivers_can_rely_on_the_guide():
     guide = (ROOT / "docs/guides/nightly.md").read_text()
-    assert [rule for rule in Rule if not re.search(rf"`{rule}`.* {rules.word_for(rule)} \|", guide)] == []
+    assert [rule for rule in Criterion if not re.search(rf"`{rule}`.* {rules.word_for(rule)} \|", guide)] == []
     assert all(f"{code} for {word}" in guide for word, code in rules.CODES.items())

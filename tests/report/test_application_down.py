@@ -7,10 +7,11 @@ import pytest
 
 from chaosblink.history import STATES, Event, FinalRead
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.overview import answers
 from chaosblink.report.rounds.figures import figures
+from tests.support import answers
 from tests.support.recordings.evidence import FAILOVER, NEW, OLD, ORDERS, SETTINGS, write
 from tests.support.synthetic_history import SECOND, T0, a_round
+from tests.support.verdicts import a_verdict
 
 STORE = "postgresql/persistent"
 
@@ -23,7 +24,9 @@ def writes(path, back_s):
 def promised(checker, verdict, figure, **arguments):
     row = {"experiment": "kill", "promise": str(arguments), "verdict": verdict, "why": "round 1: ", "unit": "ms"}
     promise = SimpleNamespace(id=str(arguments), checker=checker, arguments=arguments, bound_key="back_within")
-    return row | {"bound": 10_000 * (checker == "outage"), "measured": {"rounds": [figure], "max": figure}}, promise
+    return a_verdict(
+        row | {"bound": 10_000 * (checker == "outage"), "measured": {"rounds": [figure], "max": figure}}, promise
+    )
 
 
 def a_run(back_s, state="running"):

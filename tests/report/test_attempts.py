@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement import impact, machine, promises
+from chaosblink.judgement import attempts, machine, promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.publish.outputs import publish
@@ -17,6 +17,7 @@ from tests.support import synthetic_run
 from tests.support.recordings.gold import gold as gold
 from tests.support.synthetic_breakage import BREAKAGES, Recording
 from tests.support.synthetic_scenarios import POSTGRESQL, SECOND
+from tests.support.verdicts import a_verdict
 
 
 def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_path: Path, gold: Recording) -> None:
@@ -34,7 +35,7 @@ def test_a_timed_repeat_gives_the_figure_and_the_untimed_attempt_is_shown(tmp_pa
     page = publish(tmp_path).read_text()
 
     [writes] = [each for each in read_verdicts(tmp_path) if each.promise == "postgresql-writes-back"]
-    assert (writes.verdict, writes.measured["n"], list(writes.not_counted)) == ("pass", 1, ["1"])
+    assert (writes.verdict, writes.measured.n, list(writes.not_counted)) == ("pass", 1, ["1"])
     [again] = summary.read(tmp_path).timed_again
     assert "round 1: the machine left it untimed" in again
     assert "(repeats 1)" in page
@@ -45,4 +46,4 @@ def test_a_repeat_that_is_untimed_itself_gives_no_figure_for_the_logins():
     sound, untimed = Round("kill", 1, Path()), Round("kill", 2, Path(), {"repeats": 1, "retimes": True})
     promise = next(each for each in promises.load() if each.id == "logins-recover-with-postgresql")
     verdict = {"verdict": "pass", "not_counted": {"2": "the machine left it untimed"}}
-    assert impact._left_out([(verdict, promise)], [sound, untimed]) == {2}
+    assert attempts.left_out([a_verdict(verdict, promise)], [sound, untimed]) == {2}

@@ -17,6 +17,7 @@ from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
 from tests.support.recordings.evidence import BEFORE, CLOCK, FAILOVER, NEW, OLD, ORDERS, SETTINGS, losing, says, write
 from tests.support.synthetic_history import SECOND, T0, a_round, around
+from tests.support.verdicts import a_verdict
 
 RETURNS = [*FAILOVER, *says(OLD, "primary", 20, 25)]
 TAKES_BACK = [*BEFORE, *says(NEW, "primary", 5, 20), *says(NEW, "standby", 20, 40), *says(OLD, "primary", 21, 40)]
@@ -24,7 +25,7 @@ TAKES_BACK = [*BEFORE, *says(NEW, "primary", 5, 20), *says(NEW, "standby", 20, 4
 
 def told(recorded, stores="all", verdict="fail"):
     row = {"experiment": "any", "promise": "a", "verdict": verdict, "why": "round 1: 1 lost", "measured": {}}
-    judged, rounds = [(row, SimpleNamespace(arguments={"stores": stores}))], [figures(recorded)]
+    judged, rounds = [a_verdict(row, SimpleNamespace(arguments={"stores": stores}))], [figures(recorded)]
     return " ".join([evidence_of(judged, rounds), *advice_for(SETTINGS, judged, rounds)])
 
 

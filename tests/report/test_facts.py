@@ -3,7 +3,7 @@
 import json
 import re
 import xml.etree.ElementTree as ElementTree
-from dataclasses import asdict, replace
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -14,15 +14,19 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
+from chaosblink.judgement.verdicts import judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
 from chaosblink.publish.earlier import take
 from chaosblink.publish.outputs import print_table, publish
-from chaosblink.recording import own_tests, releases
+from chaosblink.recording import own_tests, summary_file
+from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report.overview import answers, summary, view
+from chaosblink.recording.snapshot import rate_in
+from chaosblink.recording.verdicts import Measured, Verdict
+from chaosblink.report.overview import summary, view
 from chaosblink.report.rounds.figures import figures, measure_run
 from chaosblink.report.terminal import markdown
+from tests.support import answers
 from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS
 from tests.support.recordings.red_run import FAULT, printed
@@ -30,13 +34,14 @@ from tests.support.recordings.served import after_a_kill
 from tests.support.rendered_page import read
 from tests.support.synthetic_history import SECOND, T0, a_round, around
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 KILL = "postgresql-primary-kill"
 RARER = ("phantom", "two-leaders", "never-back", "second-failover", "slow-logins", "late-tick", "bound-above-promise")
 
 
 def judged(folder):
-    rows = [*map(asdict, judge(folder))]
+    rows = judge(folder)
     run, experiments = measure_run(read_run(folder))
     run.facts["settings"] = SETTINGS
     told = summary.summarise(run, rows, experiments)
@@ -67,7 +72,7 @@ def test_rewording_every_checker_changes_no_diagnosis_and_nothing_that_is_compar
     monkeypatch.setattr(Fact, "worded", lambda *_, **__: "other words")
     reworded, told_again, snapshot_again = judged(folder)
     assert told.verdict != "KEPT"
-    assert all(old["why"] != new["why"] for old, new in zip(rows, reworded, strict=True) if old["verdict"] == "fail")
+    assert all(old.why != new.why for old, new in zip(rows, reworded, strict=True) if old.verdict == "fail")
     assert conclusions(told_again) == conclusions(told)
     assert snapshot_again == snapshot
     named = {"lost": "synchronous_standby_names is empty", "stuck-application": "client libraries ("}
@@ -96,9 +101,9 @@ def test_a_promise_names_the_key_of_its_own_bound():
 
 def conformance_test(name, word, what=What.NOTE):
     facts = [Fact(what, detail="no such thing").stored()]
-    return asdict(
-        Verdict("conformance", name, name, "vault", 0, None, "", {}, word, "no such thing", [], "", facts=facts)
-    )
+    return Verdict(
+        "conformance", name, name, "vault", 0, None, "", Measured(), word, "no such thing", [], "", facts=facts
+    ).to_json()
 
 
 @pytest.fixture(scope="module")
@@ -189,21 +194,25 @@ def test_a_time_without_a_limit_says_so():
 def test_so_does_a_client_library_that_hangs_while_our_writers_go_on():
     recorded = a_round(around([("ok", 5)], "postgresql/fresh", 50))
     recorded.applications = [Operation("postgresql/pool", "write", "1", T0, T0, T0 + 60 * SECOND, "ok")]
-    rounds, limit = [figures(recorded)], ({"verdict": "pass"}, SimpleNamespace(checker="applications", arguments={}))
+    rounds, limit = (
+        [figures(recorded)],
+        a_verdict({"verdict": "pass"}, SimpleNamespace(checker="applications", arguments={})),
+    )
     assert answers.writes([], rounds).remarks == ["the client library pool was down for 60 s (no limit)"]
     assert not answers.writes([limit], rounds).remarks
 
 
 def test_the_sentences_of_earlier_releases_are_still_understood():
-    first, second = releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
-    assert (first["text"], first["needed_undo"], second["round"], second["needed_undo"]) == ("a; b", False, 3, True)
-    assert releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
-    assert releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
+    why = "round 1: a; b; round 3: service for c returned only after we undid the fault"
+    first, second = a_verdict({"why": why}).facts
+    assert (first.text, first.needed_undo, second.round, second.needed_undo) == ("a; b", False, 3, True)
+    assert rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
+    assert rate_in("arriving with about 35 % of the capacity", 200) == 70
 
 
 def test_the_cells_of_an_earlier_summary_get_their_flags():
     unmeasured = {"measured": "not measured", "promised": "8 s", "verdict": "unknown"}
     unlimited = {"measured": "up to 9 s", "promised": "nothing", "verdict": "not run", "limit": "no limit"}
-    [fault] = releases.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
+    [fault] = summary_file.with_flags({"faults": [{"data": unmeasured, "writes": unlimited}]})["faults"]
     flags = {name: (cell["is_measured"], cell["is_unlimited"]) for name, cell in fault.items()}
     assert flags == {"data": (False, False), "writes": (True, True)}

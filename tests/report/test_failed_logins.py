@@ -10,9 +10,10 @@ from chaosblink.judgement.checkers import outage
 from chaosblink.recording import traits
 from chaosblink.report.console import _cell
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.overview import answers
 from chaosblink.report.rounds.figures import figures
+from tests.support import answers
 from tests.support.synthetic_history import T0, a_round, around, role
+from tests.support.verdicts import a_verdict
 
 LATE = [("ok", 9.6), ("fail", 0.4)]
 KILLED = [(-1, "identity-0", "active"), (0.1, "identity-0", "")]
@@ -30,7 +31,7 @@ def round_of(pattern, roles=(), fault="kill", victim="identity-0", **settings):
 def broken(checker="logins", worst=1, bound=0, facts=(), **arguments):
     row = {"verdict": "fail", "why": "", "measured": {"max": worst, "rounds": [worst]}, "bound": bound, "facts": facts}
     row |= {"experiment": "made-up", "promise": checker}
-    return [(row, SimpleNamespace(id=checker, checker=checker, arguments=arguments, bound_key=""))]
+    return [a_verdict(row, SimpleNamespace(id=checker, checker=checker, arguments=arguments, bound_key=""))]
 
 
 def finding(recorded):
@@ -46,7 +47,7 @@ def test_one_failed_login_is_not_a_long_outage():
 def test_a_limit_that_it_breaks_is_named_with_the_time_that_was_judged():
     recorded = round_of(LATE)
     found = outage.check(recorded, 8000, ["login"])
-    facts = [each.stored() | {"round": 1} for each in found.stated]
+    facts = [each.stored(1) for each in found.stated]
     judged, rounds = broken("outage", found.measured, 8000, facts, paths=["login"]), [figures(recorded)]
     cell = answers.logins(judged, rounds)
     assert (found.verdict, cell.verdict, _cell(cell).plain) == ("fail", "fail", "0.5 s")

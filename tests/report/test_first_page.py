@@ -13,23 +13,24 @@ from rich.console import Console
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.logins import Logins
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.deciding.outcome import tally
-from chaosblink.judgement.impact.downtime import TIMED, downtimes
-from chaosblink.judgement.impact.rulings import covers_a_writer
+from chaosblink.judgement.impact.downtime import TIMED, covers_a_writer, downtimes
 from chaosblink.judgement.promises import load
 from chaosblink.publish.outputs import publish
+from chaosblink.recording.files import SUMMARY
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import conditions
 from chaosblink.report.diagnosis.explanation import explained
+from chaosblink.report.outcome_words import tally
 from chaosblink.report.overview import first_page, summary
-from chaosblink.report.overview.answers import logins, writes
 from chaosblink.report.overview.strip import BOUND_AT, strip
 from chaosblink.report.rounds.figures import figures
 from chaosblink.report.terminal import markdown, print_summary
 from chaosblink.report.verdict_view import folds
+from tests.support.answers import logins, writes
 from tests.support.rendered_page import read
 from tests.support.synthetic_evidence import EVIDENCE, build
 from tests.support.synthetic_scenarios import MS, SECOND
+from tests.support.verdicts import a_verdict
 
 PROMISES = {promise.id: promise for promise in load()}
 T0 = 100 * SECOND
@@ -50,7 +51,7 @@ def round_without_writes(*spans, number=1, store="postgresql", reverted=None):
 
 def judged(promise, word="pass", worst=None, **more):
     about = PROMISES[promise]
-    return {"verdict": word, "bound": about.bound, "measured": {"max": worst}, **more}, about
+    return a_verdict({"verdict": word, "bound": about.bound, "measured": {"max": worst}, **more}, about)
 
 
 @pytest.mark.parametrize(
@@ -211,19 +212,22 @@ def test_a_platform_that_others_installed_is_not_said_to_run_our_scripts(tmp_pat
 
 
 def test_faults_that_were_left_out_are_counted_once_and_are_not_called_unknown():
-    left_out = [{"experiment": "redis-master-kill", "component": "unknown", "verdict": "not run"}] * 8
-    verdicts = [*left_out, *({"experiment": "kill", "verdict": word} for word in ("pass", "not run", "not run"))]
+    left_out = [a_verdict({"experiment": "redis-master-kill", "component": "unknown", "verdict": "not run"})] * 8
+    verdicts = [
+        *left_out,
+        *(a_verdict({"experiment": "kill", "verdict": word}) for word in ("pass", "not run", "not run")),
+    ]
     said = tally(verdicts, left_out=["redis-master-kill"])
     assert said == "1 of 1 promises kept, 1 fault and 2 promises not run"
-    assert [fold["name"] for fold in folds(left_out, {})] == ["Faults that were not run"]
+    assert [fold.name for fold in folds(left_out, {})] == ["Faults that were not run"]
 
 
 def test_a_summary_of_an_earlier_release_still_opens(run, tmp_path):
-    old = json.loads((run / summary.FILE).read_text(encoding="utf-8"))
+    old = json.loads((run / SUMMARY).read_text(encoding="utf-8"))
     del old["stand_ins"]
     for fault in old["faults"]:
         del fault["stages"], fault["caveat"], fault["writes"]["details"]
-    (tmp_path / summary.FILE).write_text(json.dumps(old), encoding="utf-8")
+    (tmp_path / SUMMARY).write_text(json.dumps(old), encoding="utf-8")
     assert [fault.writes.measured for fault in summary.read(tmp_path).faults] == [
         fault.writes.measured for fault in summary.read(run).faults
     ]
@@ -271,8 +275,8 @@ def test_the_identity_server_stands_right_below_the_verdict(run, capsys):
 def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
     events = [Event(T0, "fault", {"event": "bitten"})]
     assert figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}
-    broken = {"component": "abacus", "experiment": "x", "verdict": "fail"}
-    assert folds([broken], {"x": "It dies"})[0]["name"] == "Abacus"
+    broken = a_verdict({"component": "abacus", "experiment": "x", "verdict": "fail"})
+    assert folds([broken], {"x": "It dies"})[0].name == "Abacus"
 
 
 @pytest.mark.parametrize("word", ["fail", "unknown", "not timed"])

@@ -19,9 +19,10 @@ import pytest
 from chaosblink.judgement import kinds
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.publish.outputs import mirror, publish, render
+from chaosblink.recording.waivers import Waiver
 from chaosblink.report.overview.summary import read
-from chaosblink.report.verdict_view import title
-from chaosblink.signoff.signature import Decision, Waiver
+from chaosblink.report.wording import title
+from chaosblink.signoff.signature import Decision
 from chaosblink.system.locations import EXPERIMENTS
 from tests.support.synthetic_run import build
 
@@ -147,7 +148,7 @@ def test_the_summary_fits_on_two_printed_pages_before_the_details(
     titles = [title(file.stem) for file in kinds.files_in(EXPERIMENTS).values()]
     faults = [replace(summary.faults[0], title=each) for each in titles]
     faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
-    monkeypatch.setattr("chaosblink.publish.outputs._summary", lambda *_: replace(summary, faults=faults))
+    monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: replace(summary, faults=faults))
     monkeypatch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
     waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * waived
     decision = Decision(

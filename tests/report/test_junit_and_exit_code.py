@@ -21,12 +21,16 @@ from chaosblink.experiments import experiment
 from chaosblink.experiments.options import Options
 from chaosblink.judgement import promises, verdicts
 from chaosblink.judgement.deciding import known
+from chaosblink.judgement.deciding.ceilings import compare
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.recording import circumstances, own_tests
+from chaosblink.recording.verdicts import Measured, Verdict
+from chaosblink.report import outcome_words
 from chaosblink.report.overview import summary
 from chaosblink.runs import run
+from tests.support.verdicts import a_verdict
 
 KILL, OTHER = "redis-master-kill", "vault-leader-kill"
 TIME, DATA, FAULT = "redis-writes-back", "nothing-acknowledged-is-lost", "fault-bites"
@@ -104,8 +108,8 @@ def key(tmp_path_factory):
 def judged(recorded, chosen, *_):
     left_out = dict.fromkeys((TIME, DATA, FAULT), "not run"), 0
     words, ms = left_out if chosen.not_run else json.loads((recorded.folder / chosen.name / "found.json").read_text())
-    measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6, "too_small": "too_small" in words}
-    blank = verdicts.Verdict(chosen.name, "", "", "redis", 500, None, "ms", measured, "pass", "as seen", [], "")
+    measured = Measured([*range(ms, ms + 6)], median=ms, max=ms + 5, n=6, too_small="too_small" in words)
+    blank = Verdict(chosen.name, "", "", "redis", 500, None, "ms", measured, "pass", "as seen", [], "")
     return [replace(blank, promise=each, verdict=words.get(each, "pass")) for each in (TIME, DATA, FAULT)]
 
 
@@ -140,7 +144,7 @@ def ran(tmp_path, monkeypatch, key):
                 own_tests.record(session.folder, TEST, "fail", "not our criterion", OTHER)
                 return 1
             if case.then == "test follows":
-                own_tests._store(session.folder, [own_tests.Result(TEST, "fail", "", KILL, follows_promises=True)])
+                own_tests.replace_all(session.folder, [own_tests.Result(TEST, "fail", "", KILL, follows_promises=True)])
             own_tests.record(session.folder, "test_more", "pass")
             return {"suite fails": 4, "interrupt": 130}.get(case.then, 0)
 
@@ -268,7 +272,8 @@ def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
 )
 def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     [entry] = known.read(listed(TIME, ceiling="7s").known)
-    assert said in entry.excess({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
+    failed = a_verdict({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
+    assert said in outcome_words.excess(compare(failed, entry.ceiling))
 
 
 @pytest.mark.parametrize("name", ["not timed", "too small"])

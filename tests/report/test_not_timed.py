@@ -14,18 +14,21 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.promises import of_run
+from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish.earlier import snapshot_of
 from chaosblink.publish.outputs import print_table, publish
-from chaosblink.publish.signing import _check_waivers
+from chaosblink.publish.signing import check_waivers
 from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.waivers import Waiver
 from chaosblink.report import conditions, junit, verdict_view
 from chaosblink.report.comparison_view import lines
 from chaosblink.report.overview.summary import _timed_again, read
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import compare
-from chaosblink.signoff.signature import Decision, Waiver
+from chaosblink.signoff.signature import Decision
 from tests.support.synthetic_run import build
 from tests.support.synthetic_scenarios import SECOND
+from tests.support.verdicts import a_verdict
 
 
 @pytest.fixture(scope="module")
@@ -62,7 +65,7 @@ def test_it_appears_on_the_first_page_and_is_not_counted_as_kept(
 
 def test_it_is_no_pass_in_the_exit_code_or_in_ci(late: Path) -> None:
     assert decide(late).code == 2
-    assert {failure.get("type") for failure in ElementTree.parse(junit(late)).iter("failure")} == {"not timed"}
+    assert {failure.get("type") for failure in ElementTree.parse(junit.junit(late)).iter("failure")} == {"not timed"}
 
 
 def test_every_summary_says_inconclusive(late: Path) -> None:
@@ -80,25 +83,29 @@ def test_an_earlier_release_s_figures_are_inconclusive_too(late: Path) -> None:
 
 
 def test_signing_it_takes_a_waiver(late: Path) -> None:
-    rows = verdict_view.read_rows(late, [])
+    rows = verdicts_of(late, [])
     decision = Decision("release@example.org", "key", "", True, [])
     with pytest.raises(PlatformError, match=r"INCONCLUSIVE.*--waive"):
-        _check_waivers(decision, rows)
-    waivers = [Waiver(row["promise"], date(2999, 1, 1), "busy") for row in rows if row["verdict"] == "not timed"]
-    _check_waivers(replace(decision, waivers=waivers), rows)
+        check_waivers(decision, rows)
+    waivers = [Waiver(row.promise, date(2999, 1, 1), "busy") for row in rows if row.verdict == "not timed"]
+    check_waivers(replace(decision, waivers=waivers), rows)
 
 
 def test_the_first_page_and_the_promise_say_why_a_round_was_repeated() -> None:
-    verdict = {"experiment": "redis-master-kill", "verdict": "pass", "not_counted": {"2": "6079 ms; tasks waited"}}
+    verdict = a_verdict(
+        {"experiment": "redis-master-kill", "verdict": "pass", "not_counted": {"2": "6079 ms; tasks waited"}}
+    )
     titles = {"redis-master-kill": "The Valkey primary is killed"}  # a described platform has its own
     assert _timed_again([verdict], titles) == ["The Valkey primary is killed, round 2: 6079 ms; tasks waited"]
-    assert verdict_view._row(verdict, {})["why"] == "round 2 did not count: 6079 ms; tasks waited"
+    assert verdict_view._row(verdict, {}).why == "round 2 did not count: 6079 ms; tasks waited"
 
 
 @pytest.mark.parametrize("checker", ["outage", "redundancy"])
 def test_the_advice_always_warns_that_a_delay_may_be_real(late: Path, checker: str) -> None:
     promise = next(each.id for each in of_run(late) if each.checker == checker)
-    said = conditions.advice(read_run(late), [{"experiment": "kill", "promise": promise, "verdict": "not timed"}])
+    said = conditions.advice(
+        read_run(late), [a_verdict({"experiment": "kill", "promise": promise, "verdict": "not timed"})]
+    )
     assert "run kill again with more CPU to spare" in said
     assert ("a lot of data to load" in said) == (checker == "redundancy")
     assert "a slow or full machine can hide a real delay" in (late / "index.html").read_text()

@@ -12,8 +12,8 @@ from chaosblink.recording import own_tests
 from chaosblink.report import stated_load
 from chaosblink.report.diagnosis.broken import Broken
 from chaosblink.report.overview import summary
-from chaosblink.report.overview.answers import logins
 from chaosblink.report.terminal import print_summary
+from tests.support.answers import logins
 from tests.support.rendered_page import read
 from tests.support.synthetic_history import a_round
 from tests.support.synthetic_run import build
@@ -33,7 +33,7 @@ def shown(run, tmp_path, monkeypatch, capsys):
 
     def show(faults):
         changed = replace(summary.read(run), faults=faults)
-        monkeypatch.setattr("chaosblink.publish.outputs._summary", lambda *_: changed)
+        monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: changed)
         print_summary(changed)
         page = render(mirror(run, tmp_path))
         first = read(page).text.partition("Signature")[0]

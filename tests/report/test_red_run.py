@@ -6,17 +6,16 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
-from chaosblink.judgement.impact.rulings import ruling
-from chaosblink.report.cells.answer import Answer
-from chaosblink.report.cells.data import with_loss
+from chaosblink.report.cells import Cell, with_loss
 from chaosblink.report.console import RunBar
 from chaosblink.report.diagnosis.broken import Broken
 from chaosblink.report.diagnosis.causes import diagnose
-from chaosblink.report.overview import answers
 from chaosblink.report.rounds.figures import figures
+from tests.support import answers
 from tests.support.recordings.evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.support.recordings.red_run import LOGINS, printed
 from tests.support.recordings.served import a_round, after_a_kill
+from tests.support.verdicts import a_verdict
 
 AN_ID = "78c680-postgresql-fresh-000045"
 
@@ -25,13 +24,13 @@ def failed(checker, why="", figure=1, bound=0, **arguments):
     measured = {"rounds": [figure], "max": figure}
     row = {"experiment": "cut", "promise": checker, "verdict": "fail", "why": f"round 1: {why}", "bound": bound}
     promise = SimpleNamespace(id=checker, checker=checker, arguments=arguments, bound_key="vault.back_within")
-    return row | {"measured": measured}, promise
+    return a_verdict(row | {"measured": measured}, promise)
 
 
 def test_one_loss_is_one_finding_and_its_ids_need_verbose(monkeypatch):
     judged = [failed("reads_in_order", AN_ID), failed("durability", "2 lost"), failed("transfers", AN_ID)]
     rounds = [figures(losing([write(0.1, OLD), write(3, OLD)], FAILOVER))]
-    broken = [Broken("cut", row["promise"], "It holds", "fail", row["why"], "again") for row, _ in judged]
+    broken = [Broken("cut", each.promise, "It holds", "fail", each.why, "again") for each in judged]
     fault = {"verdict": "fail", "broken": broken, "diagnoses": diagnose(SETTINGS, judged, rounds)}
     lines = printed(**fault)
     assert [line for line in lines[1:] if "BROKEN" in line] == ["BROKEN  cut: 2 acknowledged writes were lost"]
@@ -92,7 +91,7 @@ def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headlin
     ],
 )
 def test_a_fact_is_worded_exactly_for_scripts_and_plainly_for_readers(fact, exact, plain):
-    assert (str(fact), fact.stored()["text"]) == (exact, plain)
+    assert (str(fact), fact.stored().text) == (exact, plain)
 
 
 def test_a_default_fault_fits_into_one_line():
@@ -111,9 +110,9 @@ def test_the_row_has_the_figure_that_broke_its_limit():
 
 
 def test_an_accepted_loss_says_what_was_allowed():
-    lost = Answer("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
-    row, promise = failed("bounded_loss", bound=4000)
-    lost = with_loss(lost, 70, ruling((row | {"verdict": "pass", "unit": "ms after the fault"}, promise)))
+    lost = Cell("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
+    broken = failed("bounded_loss", bound=4000)
+    lost = with_loss(lost, 70, replace(broken, verdict="pass", unit="ms after the fault"))
     assert printed(data=lost)[-1] == "    70 lost; allowed: only within 4 s after the fault"
 
 
@@ -123,8 +122,8 @@ def test_slow_logins_show_although_none_failed():
 
 
 def test_logins_do_not_get_the_time_of_writes_that_share_their_promise():
-    row, promise = failed("each_outage", figure=1900, bound=15_000, paths=["postgresql/fresh", "login"])
-    answer = answers.logins([(row | {"verdict": "pass"}, promise)], [a_round()])
+    broken = failed("each_outage", figure=1900, bound=15_000, paths=["postgresql/fresh", "login"])
+    answer = answers.logins([replace(broken, verdict="pass")], [a_round()])
     assert (answer.figure, answer.remarks) == ("none", ["logins down at a time: 0 s (limit 15 s)"])
 
 

@@ -13,12 +13,13 @@ import pytest
 import yaml
 
 from chaosblink.judgement.deciding.outcome_rules import headline
-from chaosblink.judgement.impact.rulings import word_of
 from chaosblink.publish.outputs import publish, render, writable
 from chaosblink.report.junit import junit
-from chaosblink.report.verdict_view import NO_FIGURE, amount, scale
+from chaosblink.report.verdict_view import scale
+from chaosblink.report.wording import NO_FIGURE, amount
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 EXPERIMENT = "redis-master-kill"
 HOSTILE = "<script>alert('x')</script>\"&"
@@ -257,7 +258,7 @@ def test_junit_without_a_verdict_fails(tmp_path: Path) -> None:
     ],
 )
 def test_the_overall_verdict(words: list[str], expected: str) -> None:
-    assert headline({word_of({"verdict": word}) for word in words}, too_slow=False) == expected
+    assert headline({a_verdict({"verdict": word}).verdict for word in words}, too_slow=False) == expected
 
 
 def test_a_missing_figure_is_a_dash_and_never_zero() -> None:
@@ -267,7 +268,7 @@ def test_a_missing_figure_is_a_dash_and_never_zero() -> None:
 
 
 def test_a_round_beyond_the_bound_is_marked() -> None:
-    drawn = scale({"bound": 100, "unit": "ms", "measured": {"rounds": [50, None, 150]}})
+    drawn = scale(a_verdict({"bound": 100, "unit": "ms", "measured": {"rounds": [50, None, 150]}}))
     assert drawn is not None
     assert [one["beyond"] for one in drawn["rounds"]] == [False, True]
-    assert scale({"bound": 0, "unit": "writes", "measured": {"rounds": [0]}}) is None
+    assert scale(a_verdict({"bound": 0, "unit": "writes", "measured": {"rounds": [0]}})) is None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,14 +11,15 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import served
-from chaosblink.report.overview import answers
 from chaosblink.report.overview.fault_row import _overlaps
 from chaosblink.report.rounds.figures import figures
+from tests.support import answers
 from tests.support.recordings.served import MS, SECOND, SETTINGS, STARTS, T0, a_round, after_a_kill
+from tests.support.verdicts import a_verdict
 
 
 def broken(checker, worst=1):
-    return {"verdict": "fail", "measured": {"max": worst}}, SimpleNamespace(checker=checker, arguments={})
+    return a_verdict({"verdict": "fail", "measured": {"max": worst}}, SimpleNamespace(checker=checker, arguments={}))
 
 
 @pytest.mark.parametrize(
@@ -54,7 +56,7 @@ def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way(
     settings = {"component": "vault", "paths": {paths[0]: {"interval_ms": 200}}}
     rounds = [figures(Round("any", 1, Path(), settings, writes, [Event(T0, "fault", {"event": "bitten"})], reads))]
     late = broken("outage", 33_200)
-    late[1].arguments["paths"] = paths[:1]
+    late = replace(late, terms=replace(late.terms, paths=paths[:1]))
     [orders] = answers.applications([late], rounds)
     assert (orders.name, orders.service.measured, orders.data.measured) == ("orders", "down for 33.2 s", "1 of 2 lost")
     assert answers.data([], rounds).details == ["1 through orders", "2 sent straight to a server"]

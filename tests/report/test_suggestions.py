@@ -1,7 +1,7 @@
 """A suggestion that is pasted lets a similar run pass, and a much worse one fail."""
 
 import json
-from dataclasses import asdict, replace
+from dataclasses import replace
 from datetime import date
 
 import pytest
@@ -15,6 +15,9 @@ from chaosblink.judgement.verdicts import judge_experiment
 from chaosblink.recording import circumstances
 from chaosblink.recording.files import ADDED
 from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.waivers import KnownFailure
+from chaosblink.report import outcome_words
+from chaosblink.report.suggestions import known_lines, suggestions
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP
 from tests.support.recordings.late_times import BACK, EXPERIMENT, NONE_LOST, NORMAL
@@ -46,7 +49,7 @@ def away(seconds):
 def outcome(folder, about, one, experiment=EXPERIMENT):
     promises.store(folder, about)
     rounds = RunExperiment(experiment, [replace(one, folder=folder)])
-    return decide(folder, [*map(asdict, judge_experiment(Run(folder, {"records": ADDED}), rounds, about))])
+    return decide(folder, judge_experiment(Run(folder, {"records": ADDED}), rounds, about))
 
 
 def described(folder, experiment, one, pasted=()):
@@ -61,7 +64,7 @@ def described(folder, experiment, one, pasted=()):
     [(ISOLATE, (0, 13), "30s", (0, 22), (0, 40)), (KILL, (-0.3, 0), "1s", (-0.9, 0), (-3, 0))],
 )
 def test_may_lose_is_offered_for_lost_writes(tmp_path, experiment, first, offered, similar, worse):
-    [found] = described(tmp_path / "first", experiment, losing(*first)).suggestions
+    [found] = suggestions(described(tmp_path / "first", experiment, losing(*first)))
     assert yaml.safe_load("\n".join(found.lines)) == {"experiments": {experiment: {"may_lose": offered}}}
     assert described(tmp_path / "similar", experiment, losing(*similar), found.lines).code == 0
     assert described(tmp_path / "worse", experiment, losing(*worse), found.lines).code == 1
@@ -69,7 +72,7 @@ def test_may_lose_is_offered_for_lost_writes(tmp_path, experiment, first, offere
 
 
 def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):
-    [found] = described(tmp_path / "run", KILL, losing(5, 6)).suggestions
+    [found] = suggestions(described(tmp_path / "run", KILL, losing(5, 6)))
     assert "--known" in found.sentence
 
 
@@ -83,7 +86,7 @@ def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):
     ids=["lost writes", "slow logins", "an outage"],
 )
 def test_an_offered_ceiling_measures_the_harm(tmp_path, promise, make, first, similar, worse):
-    [found] = outcome(tmp_path, [promise], make(*first)).suggestions
+    [found] = suggestions(outcome(tmp_path, [promise], make(*first)))
     (file := tmp_path / "known.yaml").write_text("\n".join(found.lines))
     with circumstances.changed(tmp_path) as stored:
         stored.known = known.read(str(file))
@@ -98,16 +101,16 @@ def test_an_offered_ceiling_measures_the_harm(tmp_path, promise, make, first, si
 )
 def test_nothing_is_offered_for_harm_without_a_limit(tmp_path, promise, make, harm):
     found = outcome(tmp_path, [promise], make(*harm))
-    assert (found.word, found.suggestions, found.entries) == ("BROKEN", [], [])
+    assert (found.word, suggestions(found), [*known_lines(found).values()]) == ("BROKEN", [], [])
 
 
 def test_a_suggestion_names_what_it_does_not_cover(tmp_path):
-    last = outcome(tmp_path, [BACK, NONE_LOST], away(9)).suggestions[-1]
+    last = suggestions(outcome(tmp_path, [BACK, NONE_LOST], away(9)))[-1]
     assert last.sentence.startswith(f"The run would still fail because of {EXPERIMENT}/durability. No line")
 
 
 def test_a_count_of_slow_clients_still_passes_with_a_warning(tmp_path):
     with circumstances.changed(tmp_path) as stored:
-        stored.known = [known.Known(NORMAL.id, date.max, "old", ceiling=1)]
+        stored.known = [KnownFailure(NORMAL.id, date.max, "old", ceiling=1)]
     found = outcome(tmp_path, [NORMAL], slow_logins(4900))
-    assert (found.code, "Use a time as the ceiling" in found.warnings[0]) == (0, True)
+    assert (found.code, "Use a time as the ceiling" in outcome_words.warnings(found)[0]) == (0, True)

@@ -6,34 +6,35 @@ import io
 import json
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rich.console import Console
 
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.promises import Promise, load
+from chaosblink.judgement.promises import load
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report.overview.answers import data, logins, writes
-from chaosblink.report.overview.fault_row import Fault
+from chaosblink.recording.verdicts import Verdict
+from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary, read
 from chaosblink.report.rounds.figures import measure
 from chaosblink.report.terminal import markdown, plain, print_summary
-from chaosblink.report.verdict_view import title
+from chaosblink.report.wording import title
+from tests.support.answers import data, logins, writes
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 PROMISES = {promise.id: promise for promise in load()}
 HOSTILE = "<img src=x>|[a](javascript:b)`*_\n# c"
 
 
-def verdict(promise: str, rounds: list[float | None], word: str = "pass") -> tuple[dict[str, Any], Promise]:
+def verdict(promise: str, rounds: list[float | None], word: str = "pass") -> Verdict:
     """A verdict on one of the platform's promises."""
     known = [value for value in rounds if value is not None]
     measured = {"rounds": rounds, "median": sorted(known)[len(known) // 2] if known else None}
     measured["max"] = max(known, default=None)
     about = PROMISES[promise]
-    return {"verdict": word, "bound": about.bound, "unit": about.unit, "measured": measured}, about
+    return a_verdict({"verdict": word, "bound": about.bound, "unit": about.unit, "measured": measured}, about)
 
 
 @pytest.fixture(scope="module")
@@ -57,8 +58,8 @@ def test_late_logins_break_a_shared_promise_but_leave_the_writes_their_own_time(
     run = build(tmp_path, ["postgresql-primary-kill"], 1, broken="slow-logins")
     [experiment] = read_run(run).experiments
     about = replace(PROMISES["postgresql-switchover-writes-back"], bound=12_000)
-    both = verdict(about.id, [13_100.0], "fail")[0] | {"bound": 12_000}
-    found = writes([(both, about)], measure(experiment).rounds)
+    both = replace(verdict(about.id, [13_100.0], "fail"), bound=about.bound)
+    found = writes([both], measure(experiment).rounds)
     assert found.verdict == "fail"
     assert found.remarks == ["writes were back in time, but their promise also covers logins"]
     assert 4_000 < (found.figures["worst"] or 0) < 8_000
@@ -90,7 +91,7 @@ def test_the_fault_that_broke_a_promise_comes_first_and_says_how_to_repeat_it(br
     summary = read(broken)
     assert summary.verdict == "BROKEN"
     assert [fault.verdict for fault in summary.faults] == ["fail", "pass"]
-    first: Fault = summary.faults[0]
+    first: FaultRow = summary.faults[0]
     assert first.title == "The Vault leader is killed"
     assert first.writes.verdict == "fail"
     assert first.writes.figures["worst"] == pytest.approx(14_000, abs=100)

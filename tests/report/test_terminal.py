@@ -19,7 +19,7 @@ from chaosblink.report.terminal import Terminal
 
 def verdict(sentence, word, why=""):
     about = ["vault-leader-kill", "an-id", sentence, "vault", 8000, None, "ms"]
-    return Verdict(*about, {"rounds": [2642.3], "median": 2642.3, "max": 2642.3, "n": 1}, word, why, [], "")
+    return Verdict(*about, Measured([2642.3], median=2642.3, max=2642.3, n=1), word, why, [], "")
 
 terminal = Terminal()
 terminal.expect([("vault-leader-kill", 50)] * 2)

@@ -10,13 +10,14 @@ import pytest
 
 from chaosblink.history import MACHINE, Event
 from chaosblink.judgement import promises, reruns
-from chaosblink.judgement.deciding.known import Known
-from chaosblink.judgement.deciding.outcome import BROKEN, decide, not_confirmed
+from chaosblink.judgement.deciding.outcome import decide, not_confirmed
+from chaosblink.judgement.deciding.outcome_rules import BROKEN
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.recording import circumstances
-from chaosblink.recording.files import PROMISES
+from chaosblink.recording.files import CIRCUMSTANCES, PROMISES
+from chaosblink.recording.waivers import KnownFailure
 from tests.support import synthetic_run
 from tests.support.synthetic_scenarios import SCENARIOS, SECOND
 
@@ -26,8 +27,8 @@ OWN = [each for each in promises.load() if each.id in (*TIMES, DATA, "fault-bite
 LOOSER = [replace(each, bound=2 * each.bound) for each in OWN if each.id != DATA]
 KNOWN = {
     "none": [],
-    "unlimited": [Known((*TIMES, DATA), date.max, "old")],
-    "ceilings": [Known(TIMES, date.max, "old", ceiling="20s"), Known(DATA, date.max, "old", ceiling=2)],
+    "unlimited": [KnownFailure((*TIMES, DATA), date.max, "old")],
+    "ceilings": [KnownFailure(TIMES, date.max, "old", ceiling="20s"), KnownFailure(DATA, date.max, "old", ceiling=2)],
 }
 OUTAGES_MS = [(2000, 7000), (9000, 15_000), (17_000, 19_000), (33_000, 40_000)]
 """Within the bound, within twice the bound, below the ceiling, and beyond all of them."""
@@ -71,7 +72,7 @@ def exit_codes(folder, sound, looser, quick):
             if compared and mode == "slow_machine":  # `run` refuses that
                 continue
             (folder / "run.json").write_text(json.dumps(facts | {"options": {mode: True}}))
-            (folder / circumstances.FILE).unlink(missing_ok=True)
+            (folder / CIRCUMSTANCES).unlink(missing_ok=True)
             with circumstances.changed(folder) as stored:
                 stored.known = KNOWN[known]
             if compared:

@@ -305,7 +305,7 @@ def test_a_machine_that_is_too_small_stops_the_run_and_the_load_never_changes(
     session._target.lighter = lambda: "--set mail.enabled=false"
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])
     assert tries == [run.rates.FULL] * 3
-    assert {len(each.measured["rounds"]) for each in first} == {1}
+    assert {len(each.measured.rounds) for each in first} == {1}
     assert {each.verdict for each in second} == {"not run"}
     [stopped] = [each for each in verdicts.judge(session.folder) if each.verdict == "not timed"]
     assert "4.2 times as long" in stopped.why

@@ -29,6 +29,7 @@ from tests.support.signoff.runs import keys as keys
 from tests.support.signoff.runs import originals as originals
 from tests.support.signoff.runs import runs as runs
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"
 STAND_IN = "Identity server: a stand-in, not ZITADEL. The chart is ours, not the owner's."
@@ -167,9 +168,9 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
 
 
 def test_a_signed_decision_lists_what_was_not_timed():
-    rows = [{"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"}]
-    rows.append({"experiment": "kill", "promise": "recording-counts", "verdict": "pass", "why": ""})
-    assert signing._scope(rows) == signature.Scope(["kill"], {}, {"a busy machine": ["kill/back"]})
+    rows = [a_verdict({"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"})]
+    rows.append(a_verdict({"experiment": "kill", "promise": "recording-counts", "verdict": "pass", "why": ""}))
+    assert signing.scope_of(rows) == signature.Scope(["kill"], {}, {"a busy machine": ["kill/back"]})
 
 
 def test_a_run_that_was_cut_short_is_neither_accepted_nor_compared(runs, keys):
@@ -310,7 +311,7 @@ def test_two_sound_runs_are_equal_and_need_no_waiver(runs, keys):
 
 
 def test_a_replaced_comparison_stays_on_the_page(runs):
-    worse = circumstances.Failure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
+    worse = circumstances.RunFailure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
     circumstances.fail(runs / "later", worse)
     said = call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds")
     assert "baseline failed. 1 promise worse" in said

@@ -16,6 +16,7 @@ from tests.support.signoff.figures import SOUND
 from tests.support.signoff.figures import run as figures
 from tests.support.signoff.runs import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 
 @pytest.fixture(scope="module")
@@ -30,7 +31,7 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
     def night(day):
         run = shutil.copytree(sound, tmp_path / day)
         edit(run / "run.json", lambda facts: facts.update(wall=f"2026-11-{day}T03:00:00+00:00"))
-        publish(run, Earlier()._gated(gate))
+        publish(run, Earlier().with_gate(gate))
         return decide(run).code, snapshot_of(gate).name
 
     assert night("11") == (0, "11")
@@ -49,7 +50,7 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys,
 def test_a_gate_that_has_lost_its_last_figures_does_not_start_anew(tmp_path):
     (tmp_path / "first.json").write_text("{}")
     with pytest.raises(PlatformError, match=r"has lost its figures\.json"):
-        Earlier()._gated(tmp_path)
+        Earlier().with_gate(tmp_path)
 
 
 def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monkeypatch):
@@ -62,7 +63,7 @@ def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monke
     def night(number):
         folder, own = tmp_path / str(number), figures([1.05**number * ms for ms in SOUND], minute=number)
         folder.mkdir()
-        gate = Earlier()._gated(tmp_path / "gate")._for(folder, own)
+        gate = Earlier().with_gate(tmp_path / "gate").for_run(folder, own)
         gate.judge(folder, own)
         gate.attach(folder, own)
         return own, " ".join(each.why for each in circumstances.read(folder).failures)
@@ -94,5 +95,7 @@ def test_sign_names_the_missing_package(sound, tmp_path, keys):  # noqa: F811
 @pytest.mark.parametrize(("skipped", "counts"), [(1, True), (2, False)])
 def test_a_signature_rests_on_conformance_only_if_nine_tests_in_ten_ran(skipped, counts):
     words = ["not run"] * skipped + ["pass"] * (10 - skipped)
-    rows = [{"experiment": "conformance", "promise": "a", "verdict": word, "why": "no module"} for word in words]
-    assert ("conformance" in signing._scope(rows).experiments) == counts
+    rows = [
+        a_verdict({"experiment": "conformance", "promise": "a", "verdict": word, "why": "no module"}) for word in words
+    ]
+    assert ("conformance" in signing.scope_of(rows).experiments) == counts

@@ -6,6 +6,7 @@ from typing import Any
 from chaosblink.report.diagnosis.likely_settings import advice_for
 from chaosblink.report.rounds.recovery import Course
 from tests.support.synthetic_history import a_round, around
+from tests.support.verdicts import a_verdict
 
 
 def advice_on(settings: dict[str, Any], row: dict[str, Any]) -> list[str]:
@@ -15,4 +16,4 @@ def advice_on(settings: dict[str, Any], row: dict[str, Any]) -> list[str]:
     evidence = SimpleNamespace(components=kinds, losses=losses, obstacles=[])
     figures: Any = SimpleNamespace(recorded=recorded, course=Course(), evidence=evidence)
     promise: Any = SimpleNamespace(arguments={})
-    return advice_for(settings, [(row, promise)], [figures])
+    return advice_for(settings, [a_verdict(row, promise)], [figures])

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from enum import Enum
 from typing import Any, Self
 
 import msgspec
 
 from chaosblink.history import OWN_PATH, Operation
+from chaosblink.recording.verdicts import StoredFact
 
 NAMED = 5
 """How many offenders a sentence names; further ones are only counted."""
@@ -177,10 +178,10 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
     def __str__(self) -> str:
         return self.worded(plain=False)
 
-    def stored(self) -> dict[str, Any]:
-        """Return its entry in verdicts.json, with the plain sentence as `text`."""
+    def stored(self, number: int | None = None) -> StoredFact:
+        """Return it as a verdict keeps it, with the `number` of its round and with the plain sentence."""
         fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED], plain_detail=""))
-        return {**fields, "what": self.what.name.lower(), "text": self.worded(plain=True)}
+        return StoredFact.from_json(fields | {"what": self.what.name.lower(), "text": self.worded(plain=True)}, number)
 
     def worded(self, plain: bool) -> str:
         """Return the fact as a sentence: the plain one for readers, or the exact one."""
@@ -202,11 +203,6 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
         for_readers = (self.was_ms == 0 and _WITHOUT_A_WAIT.get(self.what)) or self.what.plain
         sentence = (for_readers if plain else self.what.exact).format_map(words)
         return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
-
-
-def is_about(stored: Mapping[str, Any], *kinds: Wording) -> bool:
-    """Return whether a fact of verdicts.json has one of these kinds."""
-    return any(stored["what"] == kind.name.lower() for kind in kinds)
 
 
 def names(offenders: Sequence[str]) -> str:

@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any
 
 from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.recording.verdicts import Judgement
 
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.rounds import Round
-
-Judgement = Literal["pass", "fail", "unknown", "not run", "not timed"]
-"""`not timed` means that a time was late, but the machine was too busy or too slow to blame the platform."""
-WORST_FIRST: tuple[Judgement, ...] = ("fail", "unknown", "not timed", "not run", "pass")
 
 
 @dataclass(frozen=True, slots=True)

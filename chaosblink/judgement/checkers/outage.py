@@ -11,7 +11,7 @@ from itertools import pairwise
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, errors_of
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
 from chaosblink.judgement.checkers.windows import (
@@ -24,6 +24,7 @@ from chaosblink.judgement.checkers.windows import (
 )
 from chaosblink.recording.clients import TOO_SLOW, Client
 from chaosblink.recording.files import HISTORY, TIMELINE
+from chaosblink.recording.verdicts import WORST_FIRST, Judgement
 
 RETRY_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""

@@ -1,17 +1,12 @@
-"""Compares a verdict's worst round with the ceiling of a known failure."""
+"""Compares a verdict's worst round with the ceiling of a known failure, which is the most that the entry accepts."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any
 
-from chaosblink.judgement.harm import HARM
-from chaosblink.judgement.impact.rulings import FAIL
+from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.system import scalars
-
-Row = dict[str, Any]
-"""An entry of verdicts.json."""
 
 
 class Excess(Enum):
@@ -33,18 +28,18 @@ class Compared:
     excess: Excess | None
 
 
-def compare(row: Row, ceiling: float | str | None) -> Compared:
-    """Compare a verdict with a ceiling. If the verdict counts something, a duration limits its harm."""
+def compare(verdict: Verdict, ceiling: float | str | None) -> Compared:
+    """Compare a verdict with a ceiling. If the verdict counts something, a duration limits its `Harm` instead."""
     if ceiling is None:
-        return Compared(None, None, row["unit"], None)
-    limits_harm = is_duration(ceiling) and bool(harm_of(row)) and not is_time(row)
-    worst = harm_of(row)["ms"] if limits_harm else worst_figure(row)
+        return Compared(None, None, verdict.unit, None)
+    harm = verdict.measured.harm if is_duration(ceiling) and not is_time(verdict) else None
+    worst = harm.ms if harm else worst_figure(verdict)
     try:
-        limit = scalars.duration(ceiling, "ms") if limits_harm or is_time(row) else scalars.number(str(ceiling))
+        limit = scalars.duration(ceiling, "ms") if harm or is_time(verdict) else scalars.number(str(ceiling))
     except ValueError:
         limit = None
     excess: Excess | None
-    if limits_harm and harm_of(row)["total_loss"]:
+    if harm and harm.total_loss:
         excess = Excess.TOTAL_LOSS
     elif worst is None:
         excess = Excess.NO_FIGURE
@@ -52,7 +47,7 @@ def compare(row: Row, ceiling: float | str | None) -> Compared:
         excess = Excess.WRONG_UNIT
     else:
         excess = Excess.ABOVE if worst > limit else None
-    return Compared(worst, limit, "ms" if limits_harm else row["unit"], excess)
+    return Compared(worst, limit, "ms" if harm else verdict.unit, excess)
 
 
 def is_duration(ceiling: float | str | None) -> bool:
@@ -60,19 +55,19 @@ def is_duration(ceiling: float | str | None) -> bool:
     return isinstance(ceiling, str) and ceiling.strip()[-1].isalpha()
 
 
-def is_time(row: Row) -> bool:
+def is_time(verdict: Verdict) -> bool:
     """Return whether a verdict's figure is a time."""
-    return str(row["unit"]).partition(" ")[0] == "ms"
+    return verdict.unit.partition(" ")[0] == "ms"
 
 
-def worst_figure(row: Row) -> float | None:
+def counts_clients(verdict: Verdict) -> bool:
+    """Return whether a verdict's figure says how many clients suffered, and not how much."""
+    return verdict.unit.startswith("clients")
+
+
+def worst_figure(verdict: Verdict) -> float | None:
     """Return the worst round's figure; None if a round has none, or if something else broke the promise."""
-    rounds = (row["measured"] or {}).get("rounds") or [None]
-    if None in rounds or (row["verdict"] == FAIL and max(rounds) <= (row["bound"] or 0)):
+    if not verdict.measured.is_complete:
         return None
-    return float(max(rounds))
-
-
-def harm_of(row: Row) -> Row:
-    """Return a verdict's worst `Harm` as it is stored; empty if it has none."""
-    return (row["measured"] or {}).get(HARM, {})
+    worst = max(figure for figure in verdict.measured.rounds if figure is not None)
+    return None if verdict.verdict == FAIL and worst <= (verdict.bound or 0) else float(worst)

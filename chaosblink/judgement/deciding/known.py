@@ -1,124 +1,38 @@
-"""Reads a team's list of known failures: promises that may be broken until a day, each up to a ceiling."""
+"""Reads a team's list of known failures (`--known`), and matches it with the promises that a run did not keep.
+
+Each entry lets a promise be broken until a day, and up to a ceiling.
+"""
 
 from __future__ import annotations
 
 import json
-import math
-import re
-from datetime import date, timedelta
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import date
 from pathlib import Path
-from typing import Annotated, Literal
 
 import msgspec
 
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.deciding.ceilings import Excess, compare, harm_of, is_time, worst_figure
-from chaosblink.judgement.impact.rulings import FAIL
-from chaosblink.report.verdict_view import Row, amount
-from chaosblink.signoff.signature import Waiver, is_text
-from chaosblink.system import scalars, yaml_files
+from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement.checkers.finding import Kind
+from chaosblink.judgement.deciding.ceilings import Compared, compare
+from chaosblink.recording.circumstances import RunFailure
+from chaosblink.recording.verdicts import FAIL, NOT_KEPT, UNKNOWN, Verdict
+from chaosblink.recording.waivers import KnownFailure, is_text
+from chaosblink.system import yaml_files
 
-_LONGEST_REASON = 300
-"""The most characters in a reason, which becomes that of a waiver when the run is signed."""
 _LONGEST_LIST = 100_000
 """The most characters in a list, which reaches a cluster's Job as one argument."""
-_OFFERED_FOR = timedelta(days=30)
-_HEADROOM = 2
-"""An offered ceiling is this multiple of the worst round, because rounds often differ by half."""
-_OPERATIONS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
-"""The units that vary with load and timing. In any other, such as leader changes, one more is a new failure."""
-_FEW = 3
-"""An offered count of operations is at least this much above the worst round, because small counts vary most."""
 
 
-class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One entry, in the words of `sign --waive`. It covers only one `verdict`; `fail` includes not timed."""
-
-    promise: str | tuple[str, ...]
-    until: date
-    reason: Annotated[str, msgspec.Meta(max_length=_LONGEST_REASON)]
-    verdict: Literal["fail", "unknown"] = "fail"
-    ceiling: int | float | str | None = None
-    """The worst figure that a round may have: a number in the promise's unit, or a duration such as `7s`.
-
-    If the promise counts lost writes or slow clients, a duration limits the time that `judgement._harm` measures.
-    """
-
-    def __post_init__(self) -> None:
-        if self.ceiling is None:
-            return
-        if self.verdict != FAIL:
-            raise ValueError("an unknown verdict has no figure, so it takes no `ceiling`")
-        try:
-            usable = 0 <= scalars.duration(self.ceiling, "ms") < math.inf
-        except (ValueError, OverflowError):
-            usable = False
-        if not usable:
-            raise ValueError("`ceiling` takes a time such as 7s, or a count such as 2")
-
-    def limit(self, row: Row) -> float | None:
-        """Return the ceiling as a count or in ms; None without one, or if it is a time and the verdict has none."""
-        return compare(row, self.ceiling).limit
-
-    def excess(self, row: Row) -> str:
-        """Return how a verdict is worse than the ceiling; empty if it is not, or if there is no ceiling."""
-        found = compare(row, self.ceiling)
-        worst, limit = amount(found.worst, found.unit), amount(found.limit, found.unit)
-        return {
-            None: "",
-            Excess.TOTAL_LOSS: "lost even the oldest writes, and no time covers that",
-            Excess.NO_FIGURE: "has a round that no figure describes, so no ceiling covers it",
-            Excess.WRONG_UNIT: f"counts {row['unit']}, but its ceiling is a time",
-            Excess.ABOVE: f"reached {worst}, and its ceiling is {limit}",
-        }[found.excess]
-
-    @property
-    def waivers(self) -> list[Waiver]:
-        """One waiver for each of its promises."""
-        named = [self.promise] if isinstance(self.promise, str) else self.promise
-        return [Waiver(promise, self.until, " ".join(self.reason.split())) for promise in named]
-
-
-def _counts_clients(row: Row) -> bool:
-    """Return whether the figure says how many clients suffered, and not how much."""
-    return str(row["unit"]).startswith("clients")
-
-
-def _seconds_with_room(ms: float) -> int:
-    """Return whole seconds that leave room for variation; above 10 s, a multiple of five."""
-    seconds = max(1, math.ceil(_HEADROOM * ms / 1000))
-    return seconds if seconds <= 10 else 5 * math.ceil(seconds / 5)
-
-
-def _offered_ceiling(row: Row) -> str:
-    """Return a ceiling with room for variation; empty if no figure measures the harm."""
-    if (worst := worst_figure(row)) is None:
-        return ""
-    if harm := harm_of(row):
-        return "" if harm["ms"] is None else f"{_seconds_with_room(harm['ms'])}s"
-    if is_time(row):
-        return f"{_seconds_with_room(worst)}s"
-    if row["unit"].startswith(_OPERATIONS):
-        return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))
-    return "" if _counts_clients(row) else str(math.ceil(worst))
-
-
-def entry_for(name: str, row: Row, day: date) -> str:
-    """Return the line of YAML that lists a broken promise as known. `day` is that of its run."""
-    promise = name if re.fullmatch(r"\w[\w./-]*", name) else json.dumps(name, ensure_ascii=False)
-    rest = f"until: {day + _OFFERED_FOR}, reason: Seen on {day}"
-    if not (ceiling := _offered_ceiling(row)):
-        return f"- {{promise: {promise}, {rest}}}  # it has no figure, so this covers any failure"
-    return f"- {{promise: {promise}, ceiling: {ceiling}, {rest}}}"
-
-
-def read(source: str) -> list[Known]:
+def read(source: str) -> list[KnownFailure]:
     """Return the entries of a YAML file, or of a list that is written out in JSON."""
     written_out = source.startswith(("[{", "[]"))
     where = "--known" if written_out else source
     try:
         content = json.loads(source) if written_out else yaml_files.read_yaml(Path(source))
-        entries = msgspec.convert([] if content is None else content, list[Known])
+        entries = msgspec.convert([] if content is None else content, list[KnownFailure])
     except (ValueError, msgspec.ValidationError) as error:
         step = "write a list whose entries have `promise`, `ceiling`, `until` (YYYY-MM-DD) and `reason`"
         raise PlatformError(f"{where}: {error}; {step}") from None
@@ -130,6 +44,67 @@ def read(source: str) -> list[Known]:
     return entries
 
 
-def as_argument(entries: list[Known]) -> str:
+def as_argument(entries: list[KnownFailure]) -> str:
     """Return the list as a value of `--known` that needs no file."""
     return json.dumps(msgspec.to_builtins(entries)).replace("$", r"\u0024")  # Kubernetes would expand $(NAME)
+
+
+@dataclass(frozen=True, slots=True)
+class Match:
+    """An entry that names a failure, and how that failure compares with the entry's ceiling."""
+
+    entry: KnownFailure
+    compared: Compared
+
+
+@dataclass(frozen=True, slots=True)
+class Matches:
+    """The listed failures of a run, by `experiment/promise`."""
+
+    covered: dict[str, Match]
+    """These do not fail the run."""
+    above_ceiling: dict[str, Match]
+    """These are worse than their entry allows. No option lets them pass."""
+
+
+def match(verdicts: Iterable[Verdict], entries: list[KnownFailure], checkers: Mapping[str, str]) -> Matches:
+    """Match entries that have not expired. `checkers` has the checker of each promise."""
+    covered, above_ceiling, uncovered = {}, {}, set()
+    for verdict in (each for each in verdicts if each.verdict in NOT_KEPT):
+        listed = entries_about(verdict, entries) if may_be_known(verdict, checkers) else []
+        matches = [Match(entry, compare(verdict, entry.ceiling)) for entry in listed]
+        if within_ceiling := [each for each in matches if not each.compared.excess]:
+            covered[verdict.key] = max(within_ceiling, key=lambda each: each.entry.until)
+        else:
+            uncovered.add(verdict.key)
+            if matches and _can_exceed(verdict):
+                above_ceiling[verdict.key] = matches[-1]
+    # A run that is judged by other promises may have two verdicts with one key. Both must be covered.
+    return Matches({key: each for key, each in covered.items() if key not in uncovered}, above_ceiling)
+
+
+def entries_about(verdict: Verdict, entries: list[KnownFailure]) -> list[KnownFailure]:
+    """Return the entries that name a verdict. If one has a ceiling, those without do not count."""
+    word = UNKNOWN if verdict.verdict == UNKNOWN else FAIL
+    naming = [entry for entry in entries if entry.verdict == word and entry.covers(verdict.key)]
+    return [entry for entry in naming if entry.ceiling is not None] or naming
+
+
+def may_be_known(verdict: Verdict, checkers: Mapping[str, str]) -> bool:
+    """Return whether an entry may cover a verdict. None covers a fault without effect, or data that was not read."""
+    checker = checkers.get(verdict.promise)
+    if verdict.verdict == FAIL:
+        return checker not in of_kind(Kind.PROOF) and not verdict.measured.follows_promises
+    return checker is not None and checker not in of_kind(Kind.PROOF, Kind.LOSS)
+
+
+def expired(entries: list[KnownFailure], day: date) -> Iterator[RunFailure]:
+    """Yield one failure of the run if any entry ended before this day."""
+    if ended := [f"{each.until} ({each.reason})" for each in entries if each.until < day]:
+        why = f"an entry ended on {', and one on '.join(ended)}; remove it, or give it a later date"
+        yield RunFailure("no-entry-has-expired", "No known failure has expired", why, verdict="fail")
+
+
+def _can_exceed(verdict: Verdict) -> bool:
+    """Return false for a promise that is merely not timed, and lacks a figure to compare with the ceiling."""
+    return verdict.verdict == FAIL or verdict.measured.is_complete or verdict.measured.too_small

@@ -9,11 +9,13 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from chaosblink.recording.circumstances import ENDS, RunFailure
+
 BROKEN, NOT_POSSIBLE, INTERRUPTED = 1, 2, 130
 
 
 @dataclass(frozen=True, slots=True)
-class Case:
+class RuleInput:
     """What the rules need to know about one verdict."""
 
     verdict: str
@@ -36,16 +38,7 @@ class Case:
     """It is the result of a test that only repeats the verdict on a promise of its experiment."""
 
 
-@dataclass(frozen=True, slots=True)
-class RunFailure:
-    """A failure of the run itself, such as an interruption or a figure that is worse than the baseline's."""
-
-    verdict: str = "unknown"
-    code: int = BROKEN
-    ended_run: bool = False
-
-
-class Rule(Enum):
+class Consequence(Enum):
     """Why a verdict does or does not fail its run."""
 
     NOTHING_WRONG = auto()
@@ -59,68 +52,74 @@ class Rule(Enum):
     EXCUSED_WITH_ITS_PROMISE = auto()
 
 
-FAILING = frozenset({Rule.MACHINE_TOO_SLOW, Rule.ABOVE_CEILING, Rule.NOT_TIMED, Rule.NOT_KEPT})
+FAILING = frozenset(
+    {Consequence.MACHINE_TOO_SLOW, Consequence.ABOVE_CEILING, Consequence.NOT_TIMED, Consequence.NOT_KEPT}
+)
+EXCUSES = (Consequence.LATE_TIME_ACCEPTED, Consequence.PASSED_AGAIN, Consequence.EXCUSED_WITH_ITS_PROMISE)
+"""What lets a promise pass that was not kept, besides the list of known failures."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """A run's exit code and headline, and the rule that applies to each of its cases."""
+    """A run's exit code and headline, and the consequence of each of its verdicts."""
 
     code: int
     word: str
-    rules: list[Rule]
+    consequences: list[Consequence]
     too_slow: bool
     nothing_judged: bool
 
 
-def decide(cases: Sequence[Case], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False) -> Decision:
+def decide(cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False) -> Decision:
     """Decide a run."""
-    rules = _with_tests_excused(cases, [_rule(case, slow_machine) for case in cases])
-    too_slow = Rule.MACHINE_TOO_SLOW in rules
+    consequences = _with_tests_excused(cases, [_consequence(case, slow_machine) for case in cases])
+    too_slow = Consequence.MACHINE_TOO_SLOW in consequences
     nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
     if nothing_judged and not too_slow:
-        failures = [*failures, RunFailure()]
-    failing = [case for case, rule in zip(cases, rules, strict=True) if rule in FAILING]
+        failures = [*failures, RunFailure(id="", sentence="", why="")]  # `Outcome` names it
+    failing = [case for case, consequence in zip(cases, consequences, strict=True) if consequence in FAILING]
     return Decision(
         code=_exit_code(failing, failures, too_slow),
         word=headline(_verdicts(cases, failures), too_slow),
-        rules=rules,
+        consequences=consequences,
         too_slow=too_slow,
         nothing_judged=nothing_judged,
     )
 
 
-def _rule(case: Case, slow_machine: bool) -> Rule:
+def _consequence(case: RuleInput, slow_machine: bool) -> Consequence:
     not_timed = case.verdict == "not timed"
     may_be_late = slow_machine and case.only_late and not case.above_ceiling
-    rules = {
-        Rule.NOTHING_WRONG: case.verdict in ("pass", "not run"),
-        Rule.KNOWN_FAILURE: case.known,
-        Rule.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
-        Rule.ABOVE_CEILING: case.above_ceiling,
-        Rule.PASSED_AGAIN: case.passed_again,
-        Rule.LATE_TIME_ACCEPTED: slow_machine if not_timed else case.verdict == "fail" and may_be_late,
-        Rule.NOT_TIMED: not_timed,
-        Rule.NOT_KEPT: True,
+    consequences = {
+        Consequence.NOTHING_WRONG: case.verdict in ("pass", "not run"),
+        Consequence.KNOWN_FAILURE: case.known,
+        Consequence.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
+        Consequence.ABOVE_CEILING: case.above_ceiling,
+        Consequence.PASSED_AGAIN: case.passed_again,
+        Consequence.LATE_TIME_ACCEPTED: slow_machine if not_timed else case.verdict == "fail" and may_be_late,
+        Consequence.NOT_TIMED: not_timed,
+        Consequence.NOT_KEPT: True,
     }
-    return next(rule for rule, applies in rules.items() if applies)
+    return next(consequence for consequence, applies in consequences.items() if applies)
 
 
-def _with_tests_excused(cases: Sequence[Case], rules: list[Rule]) -> list[Rule]:
+def _with_tests_excused(cases: Sequence[RuleInput], consequences: list[Consequence]) -> list[Consequence]:
     """Let a test that repeats a promise's verdict fail the run only if such a promise does."""
-    ruled = list(zip(cases, rules, strict=True))
-    failing = {(case.experiment, case.verdict) for case, rule in ruled if rule in FAILING and not case.own_test}
+    ruled = list(zip(cases, consequences, strict=True))
+    failing = {
+        (case.experiment, case.verdict) for case, consequence in ruled if consequence in FAILING and not case.own_test
+    }
     return [
-        Rule.EXCUSED_WITH_ITS_PROMISE
-        if rule in FAILING and case.follows_promises and (case.experiment, case.verdict) not in failing
-        else rule
-        for case, rule in ruled
+        Consequence.EXCUSED_WITH_ITS_PROMISE
+        if consequence in FAILING and case.follows_promises and (case.experiment, case.verdict) not in failing
+        else consequence
+        for case, consequence in ruled
     ]
 
 
-def _exit_code(failing: Sequence[Case], failures: Sequence[RunFailure], too_slow: bool) -> int:
+def _exit_code(failing: Sequence[RuleInput], failures: Sequence[RunFailure], too_slow: bool) -> int:
     """Return the exit code: an early end comes first, then a failure, a small machine, missing evidence, no times."""
-    if ended := [each.code for each in failures if each.ended_run or each.code == INTERRUPTED]:
+    if ended := [each.code for each in failures if each.id == ENDS or each.code == INTERRUPTED]:
         return max(ended)
     if "fail" in _verdicts(failing, failures):
         return BROKEN
@@ -139,5 +138,5 @@ def headline(verdicts: Collection[str], too_slow: bool) -> str:
     return "INCONCLUSIVE" if "not timed" in verdicts else "KEPT"
 
 
-def _verdicts(cases: Sequence[Case], failures: Sequence[RunFailure]) -> set[str]:
+def _verdicts(cases: Sequence[RuleInput], failures: Sequence[RunFailure]) -> set[str]:
     return {case.verdict for case in cases} | {each.verdict for each in failures}

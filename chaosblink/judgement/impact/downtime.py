@@ -1,50 +1,29 @@
-"""Finds the time without writes in each round of an experiment, and the promise that limits it."""
+"""Finds the time without writes in each round of an experiment, and the promise that limits it.
+
+A path is one measuring client, such as `postgresql/fresh`. A round's downtime is that of its worst writing path.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import Outage
-from chaosblink.judgement.impact.measured import Measured
-from chaosblink.judgement.impact.rulings import (
-    FAIL,
-    NOT_RUN,
-    NOT_TIMED,
-    ORDER,
-    PASS,
-    Judged,
-    Ruling,
-    covers_a_writer,
-    ruling,
-)
+from chaosblink.judgement.impact.measured import MeasuredRound
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, Verdict
 
 WHOLE, EACH, AFTER_HEAL = "outage", "each_outage", "after_heal"
 TIMED = (WHOLE, EACH, AFTER_HEAL)
 """Checkers that limit a path's whole time without service, each interruption, or the time after the fault's end."""
 
-R = TypeVar("R", bound=Measured)
+R = TypeVar("R", bound=MeasuredRound)
 """The class of the rounds. The report's has more fields, which explain an outage."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Time:
-    """A time without service, and the promise about it. Unless it has `ended`, `ms` is only a lower bound."""
-
-    ms: float | None
-    ended: bool = True
-    verdict: str = NOT_RUN
-    checker: str = ""
-    bound: float | None = None
-    judged_ms: float | None = None
-    """The figure that is compared with the bound."""
-    allows_no_failure: bool = False
-
-
 @dataclass(frozen=True, slots=True)
-class Away(Generic[R]):
+class RoundDowntime(Generic[R]):
     """One round's longest time without writes, and the outage of the path that had it."""
 
     round: R
@@ -53,7 +32,7 @@ class Away(Generic[R]):
 
     @property
     def complete(self) -> bool:
-        """Whether writes were back at the end; otherwise `ms` is only the part that is certain."""
+        """Whether writes were back at the end; otherwise `ms` is only a lower bound."""
         return self.outage.whole_ms is not None or not self.outage.failed
 
 
@@ -65,16 +44,16 @@ class Downtime(Generic[R]):
     bound: float | None
     verdict: str
     """The promise's own verdict."""
-    rounds: list[Away[R]]
-    aside: list[Away[R]]
-    """The attempts whose place another one has taken."""
+    rounds: list[RoundDowntime[R]]
+    not_counted: list[RoundDowntime[R]]
+    """The attempts that a repeat has replaced."""
     judged_ms: float | None
     """The figure that is compared with the bound."""
     only_logins_late: bool = False
     """Whether the writes were in time, under a promise that was not kept and also covers logins."""
 
     @property
-    def worst(self) -> Away[R] | None:
+    def worst(self) -> RoundDowntime[R] | None:
         """The round with the longest time; one in which writes never came back is the worst."""
         return max(self.rounds, key=lambda each: (each.outage.down_at_end, each.ms), default=None)
 
@@ -84,16 +63,26 @@ class Downtime(Generic[R]):
         return self.verdict == PASS or self.only_logins_late
 
 
-def downtimes(judged: Sequence[Judged], rounds: Sequence[R]) -> list[Downtime[R]]:
+def downtimes(verdicts: Sequence[Verdict], rounds: Sequence[R]) -> list[Downtime[R]]:
     """Return the times under each promise about writes, the worst verdict and the longest time first.
 
     Without such a promise, there is one entry for all writers.
     """
-    about = [each for each in map(ruling, judged) if each.checker in TIMED and covers_a_writer(each.paths)]
-    if found := [_promised(each, rounds) for each in about if each.verdict != NOT_RUN]:
-        return sorted(found, key=_importance)
-    every = [away for one in rounds if (away := _away(one, [path.path for path in one.paths], ""))]
-    return [Downtime("", None, NOT_RUN, every, [], None)]
+    about_writes = [each for each in verdicts if each.checker in TIMED and covers_a_writer(each.terms.paths)]
+    if promised := [_under_promise(each, rounds) for each in about_writes if each.verdict != NOT_RUN]:
+        return sorted(promised, key=_importance)
+    longest = (_longest(one, [path.path for path in one.paths], checker="") for one in rounds)
+    return [Downtime("", None, NOT_RUN, [each for each in longest if each], [], None)]
+
+
+def covers_a_writer(paths: Sequence[str]) -> bool:
+    """Return whether a promise's paths include a writer; one without paths covers the stores that were not attacked."""
+    return not paths or any(path != LOGIN and not path.endswith("/read") for path in paths)
+
+
+def of_servers(verdicts: Iterable[Verdict]) -> list[Verdict]:
+    """Leave out the verdicts about the user's applications, which have their own rows."""
+    return [each for each in verdicts if not each.is_about_application]
 
 
 def _importance(downtime: Downtime[R]) -> tuple[int, bool, float]:
@@ -101,30 +90,31 @@ def _importance(downtime: Downtime[R]) -> tuple[int, bool, float]:
     return ORDER.index(downtime.verdict), downtime.only_logins_late, -longest
 
 
-def _promised(promise: Ruling, rounds: Sequence[R]) -> Downtime[R]:
-    counted: list[Away[R]] = []
-    aside: list[Away[R]] = []
+def _under_promise(verdict: Verdict, rounds: Sequence[R]) -> Downtime[R]:
+    checker, bound, paths = verdict.checker, verdict.bound, verdict.terms.paths
+    counted: list[RoundDowntime[R]] = []
+    not_counted: list[RoundDowntime[R]] = []
     for one in rounds:
-        if away := _away(one, [one.recorded.named(path) for path in promise.paths], promise.checker):
-            (aside if str(one.recorded.number) in promise.not_counted else counted).append(away)
-    if not counted or promise.checker == AFTER_HEAL:
-        return Downtime(promise.checker, promise.bound, promise.verdict, counted, aside, promise.worst)
-    # The promise's own figure may be that of the logins.
-    judged_ms = max(each.outage.longest_downtime_ms if promise.checker == EACH else each.ms for each in counted)
-    in_time = bool(promise.bound and judged_ms <= promise.bound) and all(each.complete for each in counted)
-    only_logins_late = in_time and LOGIN in promise.paths and promise.verdict in (FAIL, NOT_TIMED)
-    return Downtime(promise.checker, promise.bound, promise.verdict, counted, aside, judged_ms, only_logins_late)
+        if longest := _longest(one, [one.recorded.named(path) for path in paths], checker):
+            (counted if verdict.counts_round(one.recorded.number) else not_counted).append(longest)
+    if not counted or checker == AFTER_HEAL:
+        return Downtime(checker, bound, verdict.verdict, counted, not_counted, verdict.worst)
+    # The verdict's own figure may be that of the logins, so the writers' is taken from the rounds.
+    judged_ms = max(each.outage.longest_downtime_ms if checker == EACH else each.ms for each in counted)
+    in_time = bool(bound and judged_ms <= bound) and all(each.complete for each in counted)
+    only_logins_late = in_time and LOGIN in paths and verdict.verdict in (FAIL, NOT_TIMED)
+    return Downtime(checker, bound, verdict.verdict, counted, not_counted, judged_ms, only_logins_late)
 
 
-def _away(one: R, paths: Sequence[str], checker: str) -> Away[R] | None:
+def _longest(one: R, paths: Sequence[str], checker: str) -> RoundDowntime[R] | None:
     """Return the longest time of the writers among `paths`; None if none wrote after the fault.
 
     Between faults in a row a path never stays up long enough to count as back, so only its interruptions add up.
     """
     outages = [path.outage for path in one.paths if path.path in paths and path.writes and path.outage]
-    found = [
-        Away(one, outage, outage.downtime_ms if checker == EACH else outage.whole_at_least_ms)
+    times = [
+        RoundDowntime(one, outage, outage.downtime_ms if checker == EACH else outage.whole_at_least_ms)
         for outage in outages
         if outage.operations
     ]
-    return max(found, key=lambda each: (each.outage.down_at_end, each.ms, each.outage.longest_gap_ms), default=None)
+    return max(times, key=lambda each: (each.outage.down_at_end, each.ms, each.outage.longest_gap_ms), default=None)

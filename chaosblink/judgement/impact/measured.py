@@ -71,7 +71,7 @@ def total(stores: Collection[StoreFigures]) -> Total:
 
 
 @dataclass(frozen=True)
-class Measured:
+class MeasuredRound:
     """The figures of one round. In `recorded`, each client begins with its first success."""
 
     recorded: Round
@@ -112,7 +112,7 @@ class Measured:
         return max((float("inf") if found.whole_ms is None else found.whole_ms for found in outages), default=-1.0)
 
 
-def has_a_store(rounds: Sequence[Measured]) -> bool:
+def has_a_store(rounds: Sequence[MeasuredRound]) -> bool:
     """Return whether we wrote to a store ourselves. Its figures then stand apart from those of the application."""
     return any(not each.store.startswith(OWN_PATH) for one in rounds for each in one.stores)
 
@@ -129,14 +129,14 @@ def sent(recorded: Round) -> dict[str, float]:
     return found
 
 
-def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> Measured:
+def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> MeasuredRound:
     """Return the figures of a round that is `readable`. Without a t0, it has none about the time after the fault."""
     shown, load = since_first_success(recorded), recorded.clients.get(LOCUST)
     paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     operations = [*shown.operations, *(load.operations if load else ())]
     errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
     redundant_ms, (kinds_of_writes, only_confirmed) = recorded.settings.get("redundant_ms"), kinds(recorded)
-    found = Measured(
+    found = MeasuredRound(
         recorded=shown,
         journal=journal,
         missing=missing,

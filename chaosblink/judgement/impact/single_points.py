@@ -1,4 +1,4 @@
-"""Decides for the victims of each round whether users were served without them."""
+"""Finds single points of failure: decides for the victims of each round whether users were served without them."""
 
 from __future__ import annotations
 
@@ -6,32 +6,40 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.rulings import NOT_TIMED, Judged, word_of
+from chaosblink.recording.verdicts import NOT_TIMED, Verdict
 
 CHECKER = "served_without"
+"""The checker whose figure is the number of clients that were not served while the victims were away."""
 NEEDED, ACCEPTED, NOT_KNOWN, SPARE = range(4)
-"""What a round shows about its victims. If rounds differ, the first of these counts."""
+"""What a round shows about its victims; ACCEPTED is a need that the user accepts. The lowest value counts."""
 
 Victims = tuple[str, ...]
 
 
 def by_victims(
-    promised: Mapping[str, Sequence[Judged]], rounds: Mapping[str, Sequence[Round]]
+    verdicts: Mapping[str, Sequence[Verdict]], rounds: Mapping[str, Sequence[Round]]
 ) -> dict[Victims | str, int]:
-    """Return what the loss of each set of servers showed. A round without victims has its experiment's name."""
+    """Return what the loss of each set of servers showed, from the verdicts and rounds of each experiment.
+
+    A round without victims is listed under its experiment's name.
+    """
     shown: dict[Victims | str, int] = {}
-    for experiment, judged in promised.items():
-        for hit, state in _states(judged, rounds.get(experiment)):
-            shown[hit or experiment] = min(state, shown.get(hit or experiment, SPARE))
+    for experiment, of_experiment in verdicts.items():
+        for verdict in (each for each in of_experiment if each.checker == CHECKER):
+            for victims, state in _states(verdict, rounds.get(experiment)):
+                shown[victims or experiment] = min(state, shown.get(victims or experiment, SPARE))
     return shown
 
 
-def _states(judged: Sequence[Judged], rounds: Sequence[Round] | None) -> Iterator[tuple[Victims, int]]:
-    for verdict, promise in (pair for pair in judged if pair[1].checker == CHECKER):
-        needed = ACCEPTED if promise.arguments.get("accepted") else NEEDED
-        needed = NOT_KNOWN if word_of(verdict) == NOT_TIMED else needed  # the machine may be the cause
-        counted = (each for each in rounds or () if str(each.number) not in (verdict.get("not_counted") or ()))
-        victims = [None] if rounds is None else [each.settings.get("victims") for each in counted]
-        for hit, not_served in zip_longest(victims, (verdict.get("measured") or {}).get("rounds") or ()):
-            state = NOT_KNOWN if not hit or not_served is None else needed if not_served else SPARE
-            yield tuple(sorted(map(str, hit or ()))), state
+def _states(verdict: Verdict, rounds: Sequence[Round] | None) -> Iterator[tuple[Victims, int]]:
+    if_not_served = ACCEPTED if verdict.terms.accepted else NEEDED
+    if verdict.verdict == NOT_TIMED:  # the machine may be the cause
+        if_not_served = NOT_KNOWN
+    counted = (each for each in rounds or () if verdict.counts_round(each.number))
+    victims_by_round = [None] if rounds is None else [each.settings.get("victims") for each in counted]
+    for victims, not_served in zip_longest(victims_by_round, verdict.measured.rounds):
+        names = tuple(sorted(map(str, victims or ())))
+        if not victims or not_served is None:
+            yield names, NOT_KNOWN
+        else:
+            yield names, if_not_served if not_served else SPARE

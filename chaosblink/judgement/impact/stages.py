@@ -57,7 +57,7 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
         return None
     changes = leadership(recorded, returns=True)
     roles = sorted(roles_under_fault(recorded), key=_when)
-    led = any(map(_leads, roles))
+    led = any(map(leads, roles))
     leader = _new_leader(roles, t0, _first_to_serve(recorded, changes)) if led else None
     noticed = _noticed(recorded, t0)
     if leader and (noticed is None or _when(leader) < _when(noticed)):
@@ -68,7 +68,9 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
         (
             _from_event("noticed", noticed, t0),
             _from_event("new leader", leader, t0),
-            Stage("proxy follows", _ms(follows.end, t0), follows.server) if follows else Stage("proxy follows", None),
+            Stage("proxy follows", ms_after(follows.end, t0), follows.server)
+            if follows
+            else Stage("proxy follows", None),
             Stage("login succeeds", login_ms),
         ),
         kind if led else NO_LEADER,
@@ -86,18 +88,18 @@ def _first_to_serve(recorded: Round, changes: Failover) -> str:
 
 def has_leader(recorded: Round) -> bool:
     """Return whether the component under fault has a leader: identity nodes are all active, and none leads."""
-    return any(map(_leads, roles_under_fault(recorded)))
+    return any(map(leads, roles_under_fault(recorded)))
 
 
 def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
     """Return the first "I lead" after t0 from this server, or from any, unless it never stopped leading."""
-    led_before = {_instance(event) for event in roles if _when(event) < t0 and _leads(event)}
+    led_before = {instance_of(event) for event in roles if _when(event) < t0 and leads(event)}
     stepped_down: set[str] = set()
     for event in roles:
         if _when(event) < t0:
             continue
-        name = _instance(event)
-        if not _leads(event):
+        name = instance_of(event)
+        if not leads(event):
             stepped_down.add(name)
         elif server in ("", name) and (name not in led_before or name in stepped_down):
             return event
@@ -109,9 +111,9 @@ def _noticed(recorded: Round, t0: int) -> Event | None:
     victims = set(victims_of(recorded))
     believers: set[tuple[str, str, str]] = set()
     for event in recorded.events:
-        if event.kind != "view" or _instance(event) in victims:
+        if event.kind != "view" or instance_of(event) in victims:
             continue
-        viewer = (str(event.data.get("component")), _instance(event), str(event.data.get("of")))
+        viewer = (str(event.data.get("component")), instance_of(event), str(event.data.get("of")))
         sees_victim = event.data.get("sees") in victims
         if event.at < t0 and sees_victim:
             believers.add(viewer)
@@ -128,11 +130,13 @@ def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
     return min(successes, key=lambda operation: operation.end, default=None)
 
 
-def _instance(event: Event) -> str:
+def instance_of(event: Event) -> str:
+    """Return the server that an event is about."""
     return str(event.data.get("instance", ""))
 
 
-def _leads(event: Event) -> bool:
+def leads(event: Event) -> bool:
+    """Return whether a server says in this event that it is the leader."""
     return says_it_leads(event) and event.data["role"] != WORKS
 
 
@@ -145,10 +149,11 @@ def _when(event: Event) -> int:
 def _from_event(name: str, event: Event | None, t0: int) -> Stage:
     if event is None:
         return Stage(name, None)
-    return Stage(name, _ms(max(_when(event), t0), t0), _instance(event), (event.at - _when(event)) / 1e6)
+    return Stage(name, ms_after(max(_when(event), t0), t0), instance_of(event), (event.at - _when(event)) / 1e6)
 
 
-def _ms(at: int, t0: int) -> float:
+def ms_after(at: int, t0: int) -> float:
+    """Return the ms from the fault at `t0` to a moment, both in ns."""
     return (at - t0) / 1e6
 
 

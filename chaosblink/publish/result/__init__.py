@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import asdict, replace
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -24,13 +24,12 @@ from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.logins import logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.downtime import Downtime, downtimes
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Judged
-from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
+from chaosblink.judgement.verdicts import by_experiment, paragraph, read_verdicts
 from chaosblink.publish.joining import platform_id
 from chaosblink.recording.files import PLAN
 from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
 from chaosblink.report.diagnosis.explanation import explained
-from chaosblink.report.overview.judged_run import with_promises
 from chaosblink.report.rounds.figures import RoundFigures, figures
 from chaosblink.system import text_files
 
@@ -91,7 +90,7 @@ class _Measurements:
             "fault": self._fault(),
             "figures": {each.__name__: self._figure(each) for each in measures},
             "verdicts": {
-                each.promise: asdict(each) | {"ignored": each.promise in self._ignored, "message": paragraph(each)}
+                each.promise: each.to_json() | {"ignored": each.promise in self._ignored, "message": paragraph(each)}
                 for each in worst_last
             },
             "explanation": self._explanation(),
@@ -193,15 +192,11 @@ class _Measurements:
         return [one for each in self._run.experiments for one in each.rounds]
 
     @cached_property
-    def _judged(self) -> dict[str, list[Judged]]:
-        return with_promises(self._run, [asdict(each) for each in self._verdicts])
-
-    @cached_property
     def _ignored(self) -> dict[str, str]:
         """The checker of each broken promise that `--slow-machine` lets pass."""
-        pairs = [pair for each in self._judged.values() for pair in each if self._options.get("slow_machine")]
+        promised = [each for each in self._verdicts if each.checker and self._options.get("slow_machine")]
         return {
-            one.id: one.checker for row, one in pairs if reruns.is_late(row["verdict"], row["measured"], one.checker)
+            each.promise: each.checker for each in promised if reruns.is_late(each.verdict, each.measured, each.checker)
         }
 
     @cached_property
@@ -209,7 +204,8 @@ class _Measurements:
         measured = {
             name: [figures(one) for one in self._rounds if one.experiment == name] for name in self._experiments
         }
-        return [each for name, rounds in measured.items() for each in downtimes(self._judged.get(name, []), rounds)]
+        promised = by_experiment(self._verdicts)
+        return [each for name, rounds in measured.items() for each in downtimes(promised.get(name, []), rounds)]
 
     @property
     def _downtime(self) -> Downtime[RoundFigures]:
@@ -233,5 +229,7 @@ class _Measurements:
         return self._downtime
 
     def _reasons(self, word: str, *checkers: str) -> list[str]:
-        pairs = (pair for each in self._judged.values() for pair in each)
-        return [row["why"] for row, promise in pairs if row["verdict"] == word and promise.checker in checkers]
+        """Return the reasons of the promises on which one of these checkers gave this verdict."""
+        return [
+            each.why for each in self._verdicts if each.verdict == word and each.checker and each.checker in checkers
+        ]

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
-from chaosblink.judgement.impact.downtime import downtimes
-from chaosblink.judgement.impact.rulings import FAIL, Judged, Ruling, of_servers
+from chaosblink.judgement.impact.downtime import downtimes, of_servers
+from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import BRIEF_MS
-from chaosblink.report.verdict_view import class_of
+from chaosblink.report.wording import class_of
 
 ADDRESS = (
     "Check that the application connects through the address that follows a failover, and not to one server. "
@@ -19,18 +19,18 @@ ADDRESS = (
 )
 
 
-def left_behind(broken: Ruling, judged: Sequence[Judged], one: RoundFigures) -> Outage | None:
+def left_behind(broken: Verdict, judged: Sequence[Verdict], one: RoundFigures) -> Outage | None:
     """Return the outage of the broken promise's path, if that clearly outlasted the store's own."""
     store = downtimes(of_servers(judged), [one])[0]
     is_late = store.verdict == FAIL and not store.in_time
     if not (away := store.worst) or not away.complete or is_late or away.outage.path.startswith(OWN_PATH):
         return None
-    own = [path for path in broken.paths if path.startswith(OWN_PATH)]
+    own = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
     outages = (path.outage for path in one.paths if path.path in own and path.outage)
     return next((each for each in outages if each.whole_at_least_ms >= away.ms + BRIEF_MS), None)
 
 
-def both_times(outage: Outage, judged: Sequence[Judged], one: RoundFigures) -> str:
+def both_times(outage: Outage, judged: Sequence[Verdict], one: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
     away = downtimes(of_servers(judged), [one])[0].worst
     assert away is not None

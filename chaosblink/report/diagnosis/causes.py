@@ -6,6 +6,7 @@ A cause is named only if the round has recorded it.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,16 +15,15 @@ from typing import Any
 from chaosblink.components.advice import Likely
 from chaosblink.history import LOCUST
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names
 from chaosblink.judgement.impact.downtime import Downtime, downtimes
-from chaosblink.judgement.impact.rulings import FAIL, Judged, Ruling, ruling
 from chaosblink.judgement.impact.single_points import CHECKER
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
-from chaosblink.recording.releases import cause_and_fix
+from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.diagnosis import application, clues, harms
-from chaosblink.report.diagnosis.explanation import PRICE, Spent, _divided, explained
-from chaosblink.report.diagnosis.likely_settings import _named, advice_for
+from chaosblink.report.diagnosis.explanation import PRICE, Spent, divided, explained
+from chaosblink.report.diagnosis.likely_settings import advice_for, deciding_rounds
 from chaosblink.report.rounds.figures import RoundFigures
 
 _IN_HEADLINE = (
@@ -68,9 +68,9 @@ class Diagnosis:
         return [(label, text) for label, text in labelled.items() if text]
 
 
-def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
+def diagnose(settings: Any, judged: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
     """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
-    found, left = [], [each for each in map(ruling, judged) if each.verdict == FAIL]
+    found, left = [], [each for each in judged if each.verdict == FAIL]
     for checkers, explain in _TOPICS:
         broken = [each for name in checkers for each in left if each.checker == name]
         if not broken or not rounds:
@@ -83,8 +83,8 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
         if checkers is harms.SERVICE:
             told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
-        likely = advice_for(settings, [each.source for each in broken], rounds)
-        advice = [each.parts if isinstance(each, Likely) else cause_and_fix(each) for each in likely]
+        likely = advice_for(settings, broken, rounds)
+        advice = [each.parts if isinstance(each, Likely) else _cause_and_fix(each) for each in likely]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
         found.append(
             replace(
@@ -95,21 +95,26 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
                 fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
                 also=also if covered == broken else [*also, "the old leader kept leading"],
                 likely_settings=[*map(str, likely)],
-                promises=[each.source[1].id for each in covered],
+                promises=[each.promise for each in covered],
             )
         )
     return found
 
 
-def _worst_round(broken: Ruling, rounds: Sequence[RoundFigures]) -> RoundFigures:
+def _cause_and_fix(advice: str) -> list[str]:
+    """Divide a plug-in's advice, which is one text, after its first sentence."""
+    return re.split(r"(?<=\.) ", advice, maxsplit=1)
+
+
+def _worst_round(broken: Verdict, rounds: Sequence[RoundFigures]) -> RoundFigures:
     """Return the round with the highest figure among those that broke a promise. One without a figure never ended."""
-    counted = (one.recorded.number for one in rounds if str(one.recorded.number) not in broken.not_counted)
-    figures = dict(zip(counted, broken.rounds, strict=False))
-    return max(_named(broken.source[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
+    counted = (one.recorded.number for one in rounds if broken.counts_round(one.recorded.number))
+    figures = dict(zip(counted, broken.measured.rounds, strict=False))
+    return max(deciding_rounds(broken, rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
 
 
-def _data(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
-    stores = one.recorded.stores(broken.stores or "all")
+def _data(broken: Verdict, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+    stores = one.recorded.stores(broken.terms.stores or "all")
     happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
     both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
     fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if both else []
@@ -125,7 +130,7 @@ def _data(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) 
     return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
 
 
-def _service(broken: Ruling, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _service(broken: Verdict, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
     explanation, stages = explained(downtime)
     is_single_point = broken.checker == CHECKER
     if in_time := _in_time(broken, downtime):
@@ -134,12 +139,12 @@ def _service(broken: Ruling, one: RoundFigures, downtime: Downtime[RoundFigures]
     if broken.needed_undo:
         happened.insert(0, "Service returned only when the test ended the fault.")
     if explanation and downtime.worst:
-        happened.insert(0, _divided(downtime.worst, stages, mark="") if stages else explanation)
+        happened.insert(0, divided(downtime.worst, stages, mark="") if stages else explanation)
     causes = [f"{each.cause}." for each in stages if each.cause]
     obstacles = one.evidence.obstacles
     end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
     accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
-    is_about_logins = broken.checker == "logins" or LOGIN in broken.paths
+    is_about_logins = broken.checker == "logins" or LOGIN in broken.terms.paths
     logins = one.evidence.logins if is_about_logins else None
     changes, next_step = (logins.causes, logins.next_step) if logins and not is_single_point else ([], "")
     if accounted:
@@ -160,12 +165,12 @@ def _service(broken: Ruling, one: RoundFigures, downtime: Downtime[RoundFigures]
     )
 
 
-def _in_time(broken: Ruling, downtime: Downtime[RoundFigures]) -> bool:
+def _in_time(broken: Verdict, downtime: Downtime[RoundFigures]) -> bool:
     """Return whether the time without writes has no part in a finding."""
     return downtime.in_time and broken.checker != CHECKER
 
 
-def _with_other_clients(told: Diagnosis, broken: Ruling, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
+def _with_other_clients(told: Diagnosis, broken: Verdict, judged: Sequence[Verdict], one: RoundFigures) -> Diagnosis:
     """Say if our own writes were quicker. If only the application never returned, the servers explain nothing."""
     if not (outage := application.left_behind(broken, judged, one)):
         quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(judged, [one])[0]) else []
@@ -187,7 +192,7 @@ def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
     )
 
 
-def _missing_server(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _missing_server(broken: Verdict, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         causes=[*map(_sentence, one.evidence.obstacles)],
@@ -198,7 +203,7 @@ def _missing_server(broken: Ruling, one: RoundFigures, _downtime: Downtime[Round
     )
 
 
-def _leader_changes(broken: Ruling, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _leader_changes(broken: Verdict, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
         logged=clues.most_severe(one.recorded, calm_ms=one.evidence.calm_ms),
@@ -215,20 +220,20 @@ _TOPICS = (
 )
 
 
-def _reason(broken: Ruling, one: RoundFigures) -> list[str]:
-    facts = [fact for fact in broken.facts() if fact.get("round") == one.recorded.number]
-    news = [fact["text"] for fact in facts if not is_about(fact, *_IN_HEADLINE)]
+def _reason(broken: Verdict, one: RoundFigures) -> list[str]:
+    facts = [fact for fact in broken.facts if fact.round == one.recorded.number]
+    news = [fact.text for fact in facts if not fact.is_about(*_IN_HEADLINE)]
     return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
 
 
-def _failed_requests(broken: Ruling, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
+def _failed_requests(broken: Verdict, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
     """Yield the clients' most frequent error, preferably from the time that nothing else explains."""
     unexplained = [each for each in stages if each.unexplained]
     said = Counter(text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms)
     if said:
         yield f'Clients were told "{said.most_common(1)[0][0]}".'
         return
-    paths = [one.recorded.named(path) for path in broken.paths]
+    paths = [one.recorded.named(path) for path in broken.terms.paths]
     quotes = {text for _, text in one.evidence.errors}
     for path, _, reason, count in one.errors:
         if reason and (LOGIN if path == LOCUST else path) in paths:
@@ -265,12 +270,11 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
     )
 
 
-def _higher_limit(broken: Ruling) -> str:
+def _higher_limit(broken: Verdict) -> str:
     """Name the key that holds the limit, unless no limit would help."""
-    _, promise = broken.source
-    if not promise.bound_key or broken.needed_undo or not broken.exceeded:
+    if not broken.terms.bound_key or broken.needed_undo or not broken.exceeds_bound:
         return ""
-    return f"If that time is acceptable, raise `{promise.bound_key}` in your --platform file."
+    return f"If that time is acceptable, raise `{broken.terms.bound_key}` in your --platform file."
 
 
 def _logs(one: RoundFigures) -> str:

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, replace
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import EACH, Away, Downtime
+from chaosblink.judgement.impact.downtime import EACH, Downtime, RoundDowntime
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import BRIEF_MS, Course
-from chaosblink.report.verdict_view import class_of
+from chaosblink.report.wording import class_of
 
 CLIENTS, FAULT, OTHER = "clients", "fault", "other"
 """The stages without a `Wait`: the clients' pools or the application, the fault's own length, and all the rest."""
@@ -51,7 +51,7 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[Spent]]:
     if downtime.checker == EACH or course.faults > 1:
         return f"{_total(away)}, from several faults in a row; they are not divided into stages.", []
     stages = [_with_cause(each, course) for each in _stages(away)]
-    said = [_divided(away, stages)]
+    said = [divided(away, stages)]
     said += [f"{part}." for each in stages for part in (each.cause + _names(each.settings), each.limit) if part]
     if any(each.settings for each in stages):
         said.append(PRICE)
@@ -63,7 +63,7 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[Spent]]:
     return " ".join(said), stages
 
 
-def _total(away: Away[RoundFigures]) -> str:
+def _total(away: RoundDowntime[RoundFigures]) -> str:
     return f"{'' if away.complete else 'Over '}{seconds(away.ms)} without writes"
 
 
@@ -71,7 +71,7 @@ def _names(settings: list[str]) -> str:
     return f" ({', '.join(f'`{name}`' for name in settings)})" if settings else ""
 
 
-def _divided(away: Away[RoundFigures], stages: list[Spent], mark: str = " (unexplained)") -> str:
+def divided(away: RoundDowntime[RoundFigures], stages: list[Spent], mark: str = " (unexplained)") -> str:
     """Word each stage. Their sums are rounded, so that the parts add up to the total."""
     parts, so_far, shown = [], 0.0, 0.0
     for each in stages:
@@ -83,7 +83,7 @@ def _divided(away: Away[RoundFigures], stages: list[Spent], mark: str = " (unexp
     return f"{_total(away)}: {', then '.join(parts)}."
 
 
-def _stages(away: Away[RoundFigures]) -> list[Spent]:
+def _stages(away: RoundDowntime[RoundFigures]) -> list[Spent]:
     """Divide the first outage at the moments that the round has recorded, and add the later ones.
 
     Each stage begins as unexplained, except the fault itself and the recovery from it.
@@ -106,7 +106,7 @@ def _stages(away: Away[RoundFigures]) -> list[Spent]:
     return found + _later(away, back, later)
 
 
-def _later(away: Away[RoundFigures], back: float, later: float) -> list[Spent]:
+def _later(away: RoundDowntime[RoundFigures], back: float, later: float) -> list[Spent]:
     """Divide the ms of `later` interruptions, which follow `back`. One may have lasted until our undo."""
     outage, found = away.outage, []
     undone = away.round.course.undone_ms or 0.0
@@ -125,7 +125,7 @@ def _later(away: Away[RoundFigures], back: float, later: float) -> list[Spent]:
     return found
 
 
-def _moments(away: Away[RoundFigures], back_ms: float) -> list[tuple[str, float | None, str]]:
+def _moments(away: RoundDowntime[RoundFigures], back_ms: float) -> list[tuple[str, float | None, str]]:
     """Return each stage with its end and its words, in their order."""
     course, path = away.round.course, away.outage.path
     is_own = path.startswith(OWN_PATH)
@@ -149,7 +149,7 @@ def _moments(away: Away[RoundFigures], back_ms: float) -> list[tuple[str, float 
     ]
 
 
-def _rest(away: Away[RoundFigures], before: list[Spent], start_ms: float, end_ms: float) -> Spent:
+def _rest(away: RoundDowntime[RoundFigures], before: list[Spent], start_ms: float, end_ms: float) -> Spent:
     """Return the part of the first outage after the last recorded moment."""
     if away.outage.ms is None:
         no_leader = away.round.course.leader_was_hit and not before

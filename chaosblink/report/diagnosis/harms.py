@@ -6,15 +6,14 @@ from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import What, is_about, names, seconds
+from chaosblink.judgement.checkers.facts import What, names, seconds
 from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.judgement.impact.measured import total
-from chaosblink.judgement.impact.rulings import Ruling
 from chaosblink.judgement.impact.stages import victims_of
-from chaosblink.report.cells.answer import AFTER
-from chaosblink.report.cells.data import allowed
+from chaosblink.recording.verdicts import Verdict
+from chaosblink.report.cells import AFTER, allowed_loss
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.wording import counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
 DATA = {
@@ -38,38 +37,38 @@ LEADERS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more o
 SERVERS = {"redundancy": "a server {back}"}
 
 
-def harm(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
+def harm(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return the harm as a clause, with the figure that broke the limit."""
     limit = seconds(broken.bound)
     took = f"{seconds(broken.worst)}{AFTER.get(broken.checker, '')} (limit {limit})"
-    late = [fact for fact in broken.facts() if not is_about(fact, What.UNUSED_LIBRARY)]
-    libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.get("clients", ())))
-    worst_facts = [fact for fact in broken.facts() if fact.get("ms") == broken.worst]
-    is_unsteady = worst_facts and all(is_about(fact, What.UNSTEADY) for fact in worst_facts)
+    late = [fact for fact in broken.facts if not fact.is_about(What.UNUSED_LIBRARY)]
+    libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.clients))
+    worst_facts = [fact for fact in broken.facts if fact.ms == broken.worst]
+    is_unsteady = worst_facts and all(fact.is_about(What.UNSTEADY) for fact in worst_facts)
     down = f"did not recover for good within {limit}" if is_unsteady else f"were down for {took}"
     return (DATA | SERVICE | LEADERS | SERVERS)[broken.checker].format(
         loss=_loss(broken, rounds) if broken.checker in DATA else "",
         victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
         clients=_clients(broken, rounds),
         libraries=f" ({names(libraries)})" if libraries else "",
-        down=down if broken.ended else f"did not recover (limit {limit})",
-        back=f"was missing for {took}" if broken.exceeded else f"was not back in service within {limit}",
+        down=down if broken.has_every_figure else f"did not recover (limit {limit})",
+        back=f"was missing for {took}" if broken.exceeds_bound else f"was not back in service within {limit}",
     )
 
 
-def _clients(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
-    if own := [store_of(path).removeprefix(OWN_PATH) for path in broken.paths if path.startswith(OWN_PATH)]:
+def _clients(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
+    if own := [store_of(path).removeprefix(OWN_PATH) for path in broken.terms.paths if path.startswith(OWN_PATH)]:
         return f"requests to {names(own)}"
-    if LOGIN not in broken.paths:
-        return "reads" if all(path.endswith("/read") for path in broken.paths) else "writes"
-    return "logins" if len(broken.paths) == 1 or downtimes([broken.source], rounds)[0].in_time else "writes or logins"
+    if LOGIN not in broken.terms.paths:
+        return "reads" if all(path.endswith("/read") for path in broken.terms.paths) else "writes"
+    return "logins" if len(broken.terms.paths) == 1 or downtimes([broken], rounds)[0].in_time else "writes or logins"
 
 
-def _loss(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
-    chosen = broken.stores or "all"
+def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
+    chosen = broken.terms.stores or "all"
     stores = total([each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)])
     where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
-    terms = f" (allowed: {allowed(broken)})" if broken.checker == "bounded_loss" else ""
+    terms = f" (allowed: {allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""
     counts = [
         (stores.lost, "acknowledged write", f"lost{where}{terms}"),
         (stores.phantom, "write", "stored although refused or never sent"),
@@ -78,6 +77,6 @@ def _loss(broken: Ruling, rounds: Sequence[RoundFigures]) -> str:
     said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
     return ", and ".join(said) or (
         "existing data has vanished"
-        if broken.facts(What.VANISHED)
+        if broken.facts_about(What.VANISHED)
         else "a server's data differs from what was acknowledged"
     )

@@ -16,7 +16,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.slowness import Slowness, untimed
 from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
-from chaosblink.report.verdict_view import class_of
+from chaosblink.report.wording import class_of
 
 ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
 BIN_MS = 100.0

@@ -11,29 +11,24 @@ from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.finding import milliseconds
-from chaosblink.judgement.impact import Impact
 from chaosblink.judgement.impact.downtime import Downtime
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Judged, word_of
-from chaosblink.recording.own_tests import TESTS
+from chaosblink.judgement.impact.fault import Impact
 from chaosblink.recording.recorded_run import Run
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, TESTS, UNKNOWN, Verdict, worst_word
 from chaosblink.report import served, stated_load
-from chaosblink.report.cells.answer import Answer
-from chaosblink.report.cells.applications import Application, application_row
-from chaosblink.report.cells.data import data_cell
-from chaosblink.report.cells.logins import logins_cell
-from chaosblink.report.cells.writes import writes_cell
+from chaosblink.report.cells import ApplicationRow, Cell, application_row, data_cell, logins_cell, writes_cell
 from chaosblink.report.diagnosis import clues
-from chaosblink.report.diagnosis.broken import Broken, _broken, _with_one_cause
+from chaosblink.report.diagnosis.broken import Broken, not_kept, with_one_cause
 from chaosblink.report.diagnosis.causes import Diagnosis, diagnose
 from chaosblink.report.diagnosis.explanation import Spent, explained
-from chaosblink.report.diagnosis.likely_settings import _named, advice_for, evidence_of
+from chaosblink.report.diagnosis.likely_settings import advice_for, deciding_rounds, evidence_of
 from chaosblink.report.rounds import staged
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
-from chaosblink.report.verdict_view import Row, class_of
+from chaosblink.report.wording import class_of, in_rounds
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class FaultRow:
     """One row of the first page: what happened, and what users noticed of it."""
 
     experiment: str
@@ -43,9 +38,9 @@ class Fault:
     promises: int
     """As in the headline, tests are not among them."""
     rounds: int
-    writes: Answer
-    logins: Answer
-    data: Answer
+    writes: Cell
+    logins: Cell
+    data: Cell
     broken: list[Broken]
     stages: list[str] = field(default_factory=list)
     """At which stages of the failover the rounds hit."""
@@ -65,7 +60,7 @@ class Fault:
     """What the worst round recorded about the cause, if a promise was not kept."""
     likely_settings: list[str] = field(default_factory=list)
     """A sentence for each setting that this evidence points to."""
-    applications: list[Application] = field(default_factory=list)
+    applications: list[ApplicationRow] = field(default_factory=list)
     clues: list[str] = field(default_factory=list)
     """What the servers answered and logged while an outage was unexplained, or a server was missing."""
     load: str = ""
@@ -74,29 +69,34 @@ class Fault:
     """What happened, why, and what to do, for the broken promises about data, service and redundancy."""
 
 
-def _fault(
-    run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged], impact: Impact[RoundFigures]
-) -> Fault:
-    mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
-    words = [word_of(verdict) for verdict in mine if verdict.get("component") != TESTS]
+def fault_row(
+    run: Run,
+    experiment: ExperimentFigures,
+    verdicts: list[Verdict],
+    promised: list[Verdict],
+    impact: Impact[RoundFigures],
+) -> FaultRow:
+    """Word an experiment's impact. `verdicts` are those of the whole run, and `promised` those on its own promises."""
+    own = [verdict for verdict in verdicts if verdict.experiment == experiment.name]
+    words = [verdict.verdict for verdict in own if verdict.component != TESTS]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
-    downtime = impact.to_explain
+    downtime, recorded = impact.to_explain, [one.recorded for one in experiment.rounds]
     explanation, spent = explained(downtime)
-    about_data = [promise.id for _, promise in promised if checker(promise.checker).is_about_loss]
+    about_data = [each.promise for each in promised if checker(each.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
-    settings, ran = run.facts.get("settings"), {row["experiment"] for row in verdicts if word_of(row) != NOT_RUN}
+    settings, ran = run.facts.get("settings"), {row.experiment for row in verdicts if row.verdict != NOT_RUN}
     reach = [*about_lag(settings, hit, ran), *about_blip(hit), *about_disk(hit)]
-    return Fault(
+    return FaultRow(
         experiment=experiment.name,
         title=experiment.title,
-        verdict=min(map(word_of, mine), key=ORDER.index, default=UNKNOWN),
+        verdict=worst_word(*(each.verdict for each in own)) if own else UNKNOWN,
         kept=words.count(PASS),
         promises=len(words) - words.count(NOT_RUN),
         rounds=len(hit),
         writes=writes_cell(impact.writes),
         logins=logins_cell(impact.logins),
         data=data_cell(impact.data),
-        broken=_with_one_cause(_broken(mine, about_data), promised),
+        broken=with_one_cause(not_kept(own, about_data), promised),
         stages=staged.sentences([one.hits for one in hit]),
         caveat=next((one.maintenance.summary for one in hit if one.maintenance), "") or _restarts(hit, downtime),
         two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
@@ -106,31 +106,32 @@ def _fault(
         spent=spent,
         evidence=evidence_of(promised, hit),
         likely_settings=[*map(str, advice_for(settings, promised, hit)), *reach],
-        applications=[application_row(each, experiment.rounds) for each in impact.applications],
+        applications=[application_row(each, stated_load.rate(each.path, recorded)) for each in impact.applications],
         clues=quoted + _about_missing_server(promised, hit),
         load=stated_load.of_store([one.recorded for one in hit]),
         diagnoses=diagnose(settings, promised, hit),
     )
 
 
-def _lost_data(fault: Fault) -> bool:
+def lost_data(fault: FaultRow) -> bool:
+    """Return whether the fault broke a promise about data."""
     return any(each.lost_data for each in fault.broken)
 
 
-def _about_missing_server(promised: list[Judged], rounds: Sequence[RoundFigures]) -> list[str]:
+def _about_missing_server(promised: list[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
     """Quote the logs of the first round whose servers were not all back in time."""
-    late = [row for row, promise in promised if promise.checker == "redundancy" and word_of(row) in (FAIL, UNKNOWN)]
-    return clues.of_missing_server(_named(late[0], rounds)[0].recorded) if late and rounds else []
+    late = [each for each in promised if each.checker == "redundancy" and each.verdict in (FAIL, UNKNOWN)]
+    return clues.of_missing_server(deciding_rounds(late[0], rounds)[0].recorded) if late and rounds else []
 
 
 def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
     """Say in how many rounds two servers led at once, and describe the longest such time."""
     found = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
-    longest = max((each for mine in found for each in mine), key=lambda each: each.ms, default=None)
+    longest = max((each for own in found for each in own), key=lambda each: each.ms, default=None)
     if longest is None:
         return ""
     which = ". The longest time:" if sum(map(len, found)) > 1 else ":"
-    return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
+    return f"{what} {in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
 
 
 def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) -> str:
@@ -138,7 +139,7 @@ def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) 
     restarted = sum(one.only_restarted for one in rounds)
     if not restarted:
         return ""
-    said = f"Nothing failed over {staged.in_rounds(restarted, len(rounds))}: the leader only restarted."
+    said = f"Nothing failed over {in_rounds(restarted, len(rounds))}: the leader only restarted."
     times = [[each.ms for each in downtime.rounds if each.round.only_restarted is kind] for kind in (True, False)]
     if not all(times):
         return said

@@ -7,15 +7,16 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, ORDER, PASS
 from chaosblink.recording.snapshot import Snapshot
-from chaosblink.report.diagnosis.broken import Broken, _first_reasons, reasons
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, ORDER, PASS
+from chaosblink.recording.waivers import Waiver
+from chaosblink.report.diagnosis.broken import Broken, first_reasons, reasons
 from chaosblink.report.overview import view as shared
-from chaosblink.report.overview.fault_row import Fault, _lost_data
+from chaosblink.report.overview.fault_row import FaultRow, lost_data
 from chaosblink.report.overview.summary import Summary
-from chaosblink.report.verdict_view import Row
+from chaosblink.report.wording import View
 from chaosblink.signoff.comparison import WORSE, Comparison
-from chaosblink.signoff.signature import Decision, Waiver
+from chaosblink.signoff.signature import Decision
 
 LINES, COLUMNS = 100, 90
 """Printed lines of this many characters that are left for faults, remarks and waivers."""
@@ -27,7 +28,7 @@ _ALWAYS = 6
 """A run with up to this many faults, as the default one, has them all on its first page."""
 
 
-def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None) -> Row:
+def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None) -> View:
     """Return the faults that fit, those that move to the details, and the waivers; the most worrying faults lead."""
     worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
     waivers = [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])]
@@ -57,27 +58,27 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
     }
 
 
-def _listed(fault: Fault) -> list[tuple[Broken, int]]:
-    return _first_reasons(shared.undiagnosed(fault), REASONS)
+def _listed(fault: FaultRow) -> list[tuple[Broken, int]]:
+    return first_reasons(shared.undiagnosed(fault), REASONS)
 
 
-def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
+def _worry(fault: FaultRow, worse: int) -> tuple[float, ...]:
     """Order by lost data, two leaders, verdict, regressions, allowed losses, no failover, and the bound's share."""
-    failures = not _lost_data(fault), not fault.two_leaders, ORDER.index(fault.verdict)
+    failures = not lost_data(fault), not fault.two_leaders, ORDER.index(fault.verdict)
     return *failures, -worse, not _lost(fault), not fault.caveat, -_share(fault)
 
 
-def _lost(fault: Fault) -> bool:
+def _lost(fault: FaultRow) -> bool:
     return bool(fault.data.figures.get("lost"))
 
 
-def _share(fault: Fault) -> float:
+def _share(fault: FaultRow) -> float:
     """Return how much of its promised time without writes a fault used."""
     judged, bound = (fault.writes.figures.get(name) for name in ("judged", "promised"))
     return judged / bound if judged and bound else 0
 
 
-def _about(others: list[Fault]) -> str:
+def _about(others: list[FaultRow]) -> str:
     """Say what the faults that did not fit could hide."""
     counts = {
         "did not keep every promise": sum(fault.verdict not in (PASS, NOT_RUN) for fault in others),
@@ -100,7 +101,7 @@ def _waived(waiver: Waiver, own: Snapshot) -> str:
     return min(covered, key=lambda figure: ORDER.index(figure.verdict)).sentence if covered else ""
 
 
-def _height(fault: Fault) -> int:
+def _height(fault: FaultRow) -> int:
     """Estimate a fault's printed lines: its highest cell, then its reasons and the notes that are not folded away."""
     answers = zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
     cells = [sum(_wrapped(text, width) for text in shared.cell(answer)) for answer, width in answers]

@@ -13,7 +13,7 @@ from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.rule_results import FAIL, OFF, PASS
 from chaosblink.recording.run_facts import SHARDS
-from chaosblink.report.verdict_view import class_of, counted
+from chaosblink.report.wording import class_of, counted
 
 OFFERED = "experiments_offered"
 """The key of run.json with the number of experiments from which the run chose."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from chaosblink.judgement.impact.rulings import Judged
 from chaosblink.judgement.impact.single_points import ACCEPTED, NEEDED, NOT_KNOWN, SPARE, by_victims
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.rounds.figures import ExperimentFigures
-from chaosblink.report.verdict_view import title
+from chaosblink.report.wording import title
 
 TOGETHER = " + "
 
@@ -36,7 +36,7 @@ class SinglePoints:
         return [f"{what}: {', '.join(names)}" for what, names in lists.items() if names]
 
 
-def single_points(promised: Mapping[str, Sequence[Judged]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
+def single_points(promised: Mapping[str, Sequence[Verdict]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
     """Sort the victims of all rounds that took servers away."""
     found = by_victims(promised, {each.name: [one.recorded for one in each.rounds] for each in experiments})
     shown = {title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in found.items()}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Away, Downtime
+from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, RoundDowntime
 from chaosblink.report.rounds.figures import RoundFigures
 
 BOUND_AT, END_AT = 84.0, 98.0
@@ -81,7 +81,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
 
 
 def _limits(
-    downtime: Downtime[RoundFigures], worst: Away[RoundFigures], spans: list[tuple[float, float]]
+    downtime: Downtime[RoundFigures], worst: RoundDowntime[RoundFigures], spans: list[tuple[float, float]]
 ) -> tuple[float | None, float | None]:
     """Return when the bound runs out and, if it counts from there, when the fault ended."""
     bound_ms, recorded = downtime.bound, worst.round.recorded

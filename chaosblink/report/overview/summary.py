@@ -5,30 +5,26 @@ The first page, the end of a run in the terminal, summary.md and summary.json al
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 
-import msgspec
-
 from chaosblink.judgement.deciding.outcome import Outcome, decide
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, word_of
-from chaosblink.recording import releases
+from chaosblink.recording import summary_file
 from chaosblink.recording.recorded_run import Run
-from chaosblink.report import conditions, stated_load
-from chaosblink.report.diagnosis.broken import Broken, _broken, _is_skipped_test, reasons
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, Verdict
+from chaosblink.report import conditions, outcome_words, stated_load
+from chaosblink.report.diagnosis.broken import Broken, is_skipped_test, not_kept, reasons
 from chaosblink.report.overview import scope
-from chaosblink.report.overview.fault_row import Fault, _lost_data
+from chaosblink.report.overview.fault_row import FaultRow, lost_data
 from chaosblink.report.overview.judged_run import JudgedRun, judged_run
 from chaosblink.report.overview.scope import Scope
 from chaosblink.report.overview.single_points import SinglePoints, single_points
 from chaosblink.report.rounds.figures import ExperimentFigures
-from chaosblink.report.verdict_view import Row, _does_not_apply, counted, sentence, title
-from chaosblink.system import text_files, version
+from chaosblink.report.wording import counted, sentence, title
+from chaosblink.system import version
 from chaosblink.system.subject import shortened
 
-FILE = "summary.json"
 _LISTED = 20
 """The most names that are listed for one reason why they were not run."""
 
@@ -47,7 +43,7 @@ class Summary:
     target: str
     commit: str
     when: str
-    faults: list[Fault]
+    faults: list[FaultRow]
     broken: list[Broken]
     """Those without a fault: of the conformance suites, or the run's own files."""
     not_run: dict[str, list[str]]
@@ -84,34 +80,35 @@ class Summary:
     """What the verdict is about, if a reader could take it for something else."""
 
 
-def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
+def summarise(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> Summary:
     """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
-    return _summary(judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
+    return summary_of(judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
 
 
-def _summary(judged: JudgedRun, outcome: Outcome) -> Summary:
+def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
+    """Summarise a run whose faults and outcome are already worked out."""
     run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
-    left_out, words = run.plan.get("not_run") or {}, [*map(word_of, verdicts)]
+    left_out, words = run.plan.get("not_run") or {}, [each.verdict for each in verdicts]
     titles = {each.name: each.title for each in experiments}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
     return Summary(
         verdict=outcome.word,
-        sentence=outcome.sentence,
+        sentence=outcome_words.headline_sentence(outcome),
         kept=words.count(PASS),
         promises=len(verdicts) - words.count(NOT_RUN),
         rounds=len(every),
         disturbed=sum(bool(one.disturbed) for one in every),
         duration=conditions.duration(run),
         target=conditions.text(run.facts.get("target")),
-        commit=conditions._commit(run),
+        commit=conditions.commit(run),
         subject=str(run.facts.get("subject") or ""),
         when=conditions.moment(run.facts.get("wall")),
-        faults=sorted(judged.faults.values(), key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
-        broken=_broken(verdict for verdict in outcome.rows if verdict.get("experiment") not in titles),
-        not_run=_not_run([row for row in verdicts if not _does_not_apply(row)], left_out),
+        faults=sorted(judged.faults.values(), key=lambda fault: (not lost_data(fault), ORDER.index(fault.verdict))),
+        broken=not_kept(verdict for verdict in outcome.verdicts if verdict.experiment not in titles),
+        not_run=_not_run([row for row in verdicts if not row.is_for_other_platforms], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
-        tested=conditions._tested(run.facts),
+        tested=conditions.tested(run.facts),
         rates=conditions.rates(run),
         load=stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
         logins_through=conditions.logins_through(run),
@@ -119,11 +116,9 @@ def _summary(judged: JudgedRun, outcome: Outcome) -> Summary:
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
         advice=conditions.advice(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
         exit_code=outcome.code,
-        notes=outcome.notes,
+        notes=outcome_words.notes(outcome),
         skipped_tests=_skipped_tests(verdicts),
-        scope=scope.of(
-            run, [one.recorded for one in every], [row["promise"] for row in verdicts if word_of(row) == FAIL]
-        ),
+        scope=scope.of(run, [one.recorded for one in every], [row.promise for row in verdicts if row.verdict == FAIL]),
         single_points=single_points(judged.promised, experiments),
     )
 
@@ -136,11 +131,6 @@ def headline(summary: Summary) -> list[str]:
     return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
 
 
-def write(summary: Summary, run: Path) -> None:
-    """Write summary.json into the run folder."""
-    text_files.write_text(run / FILE, json.dumps(asdict(summary), indent=1, ensure_ascii=False) + "\n")
-
-
 def all_reasons(summary: Summary) -> list[tuple[Broken, int]]:
     """Return the reasons of the whole run."""
     return reasons([*summary.broken, *(broken for fault in summary.faults for broken in fault.broken)])
@@ -148,25 +138,25 @@ def all_reasons(summary: Summary) -> list[tuple[Broken, int]]:
 
 def read(run: Path) -> Summary:
     """Read the summary that was written into the run folder."""
-    return msgspec.convert(releases.with_flags(text_files.read_json(run / FILE)), Summary)
+    return summary_file.read(run, Summary)
 
 
-def _skipped_tests(verdicts: list[Row]) -> dict[str, list[str]]:
+def _skipped_tests(verdicts: list[Verdict]) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
-    for verdict in filter(_is_skipped_test, verdicts):
-        why = NOT_TIMED if word_of(verdict) == NOT_TIMED else str(verdict.get("why") or "no reason was given")
-        found.setdefault(why, []).append(str(verdict.get("promise")))
+    for verdict in filter(is_skipped_test, verdicts):
+        why = NOT_TIMED if verdict.verdict == NOT_TIMED else verdict.why or "no reason was given"
+        found.setdefault(why, []).append(verdict.promise)
     return found
 
 
-def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[str]]:
+def _not_run(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, list[str]]:
     """List what was not run, by reason: experiments that were left out once, otherwise each promise not tested."""
     found: dict[str, list[str]] = {}
     for verdict in verdicts:
-        if word_of(verdict) == NOT_RUN and not _is_skipped_test(verdict):
-            name = str(verdict.get("experiment") or "")
+        if verdict.verdict == NOT_RUN and not is_skipped_test(verdict):
+            name = verdict.experiment
             what = title(name) if name in left_out else sentence(verdict)
-            names = found.setdefault(str(verdict.get("why") or "no reason was given"), [])
+            names = found.setdefault(verdict.why or "no reason was given", [])
             if what not in names:
                 names.append(what)
     return {
@@ -175,12 +165,12 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
     }
 
 
-def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
+def _timed_again(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str]:
     """List each attempt that did not count for a promise, with the fullest of its reasons."""
     found: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
-        for number, why in (verdict.get("not_counted") or {}).items():
-            attempt = (str(verdict.get("experiment")), number)
+        for number, why in verdict.not_counted.items():
+            attempt = (verdict.experiment, number)
             found[attempt] = max(found.get(attempt, ""), str(why), key=len)
     return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.rulings import FAIL, NOT_RUN, PASS, UNKNOWN
-from chaosblink.report.cells.answer import NOT_MEASURED, Answer
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, UNKNOWN
+from chaosblink.report.cells import NOT_MEASURED, Cell
 from chaosblink.report.diagnosis.broken import Broken
-from chaosblink.report.overview.fault_row import Fault
+from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary
 
 HEADINGS = {
@@ -36,7 +36,7 @@ class Line(NamedTuple):
 
     title: str
     verdict: str
-    cells: dict[str, Answer]
+    cells: dict[str, Cell]
 
     @property
     def remarks(self) -> list[str]:
@@ -44,10 +44,10 @@ class Line(NamedTuple):
         return [remark for answer in self.cells.values() for remark in answer.remarks]
 
 
-def lines(fault: Fault) -> Iterator[Line]:
+def lines(fault: FaultRow) -> Iterator[Line]:
     """Yield a fault's row, and one for each of the user's applications."""
     ms = fault.logins.figures.get("slowest")
-    slowest = Answer(seconds(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
+    slowest = Cell(seconds(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
     cells = {"writes": fault.writes, "logins": fault.logins, "slowest": slowest, "data": fault.data}
     yield Line(fault.title, fault.verdict, cells)
     yield from (
@@ -55,25 +55,25 @@ def lines(fault: Fault) -> Iterator[Line]:
     )
 
 
-def cell(answer: Answer) -> tuple[str, str]:
+def cell(answer: Cell) -> tuple[str, str]:
     """Return a cell's figure, and its limit."""
     terms = answer.limit if answer.is_unlimited else answer.promised and f"promised: {answer.promised}"
     return answer.figure or answer.measured, terms
 
 
-def columns(faults: Sequence[Fault]) -> dict[str, str]:
+def columns(faults: Sequence[FaultRow]) -> dict[str, str]:
     """Return the headings of the columns in which anything was measured or promised."""
     cells = (cell for fault in faults for line in lines(fault) for cell in line.cells.items())
     filled = {name for name, answer in cells if answer.is_measured or answer.verdict != NOT_RUN}
     return {name: heading for name, heading in HEADINGS.items() if name in filled}
 
 
-def undiagnosed(fault: Fault) -> list[Broken]:
+def undiagnosed(fault: FaultRow) -> list[Broken]:
     """Return the promises that were not kept, and that no diagnosis stands for."""
     return [each for each in fault.broken if not any(each.promise in one.promises for one in fault.diagnoses)]
 
 
-def warnings(fault: Fault) -> list[Note]:
+def warnings(fault: FaultRow) -> list[Note]:
     """Return what must not be folded away, unless a diagnosis already says it."""
     told = {advice for one in fault.diagnoses for advice in one.likely_settings}
     found = [] if any(one.names_two_leaders for one in fault.diagnoses) else [Note(fault.two_leaders, FAIL)]
@@ -81,14 +81,14 @@ def warnings(fault: Fault) -> list[Note]:
     return [note for note in found if note.text]
 
 
-def story(fault: Fault, in_full: bool = False) -> list[Note]:
+def story(fault: FaultRow, in_full: bool = False) -> list[Note]:
     """Return how the fault went. A kept one quotes the servers only `in_full`."""
     clues = fault.clues if in_full or fault.verdict != PASS else []
     stages = [Note(each, "stage") for each in fault.stages]
     return [*_notes(fault.explanation, *clues), *stages, *_notes(fault.claimed, fault.evidence)]
 
 
-def details(fault: Fault, in_full: bool = False) -> list[Note]:
+def details(fault: FaultRow, in_full: bool = False) -> list[Note]:
     """Return the figures that the cells leave out, followed by the story."""
     figures = [
         f"{line.title if position else HEADINGS[name]}: {'; '.join(answer.details)}."

@@ -17,7 +17,7 @@ from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.report.rounds.losses import Loss, losses
 from chaosblink.report.rounds.recovery import Course, hit_stores
 from chaosblink.report.rounds.turnover import FailedLogins, failed_logins
-from chaosblink.report.verdict_view import class_of
+from chaosblink.report.wording import class_of
 
 _STUCK_MS = 5000.0
 """A write that still waits this long after new connections work again is not just late."""

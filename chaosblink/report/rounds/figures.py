@@ -7,17 +7,17 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.measured import Measured, measured_round, readable
+from chaosblink.judgement.impact.measured import MeasuredRound, measured_round, readable
 from chaosblink.recording.recorded_run import Run, RunExperiment, StoredRounds
 from chaosblink.report.rounds.evidence import Evidence, evidence
 from chaosblink.report.rounds.maintenance import Watched, watched
 from chaosblink.report.rounds.recovery import Course, course
 from chaosblink.report.rounds.staged import Hit, hits
-from chaosblink.report.verdict_view import class_of, title
+from chaosblink.report.wording import class_of, title
 
 
 @dataclass(frozen=True)
-class RoundFigures(Measured):
+class RoundFigures(MeasuredRound):
     """A round's figures, and what the page tells about their causes."""
 
     hits: list[Hit] = field(default_factory=list)

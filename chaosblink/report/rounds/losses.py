@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers.maintenance import facts
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.rounds.recovery import hit_stores
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.wording import counted
 
 _NEAR_NS = 1_000_000_000
 """An application's write shares the fate of a store's lost writes only if it was acknowledged this close to them."""

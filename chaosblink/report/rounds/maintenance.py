@@ -18,7 +18,7 @@ from chaosblink.judgement.checkers.maintenance import OUTPUT, changes, facts, in
 from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, joined
-from chaosblink.report.verdict_view import class_of, counted
+from chaosblink.report.wording import class_of, counted
 
 LINE, HARM, CHANGE = "line", "harm", "change"
 AROUND = 12

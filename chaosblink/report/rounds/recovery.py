@@ -13,7 +13,7 @@ from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.stages import Blame, Stage, _instance, _leads, _ms, blame, victims_of
+from chaosblink.judgement.impact.stages import Blame, Stage, blame, instance_of, leads, ms_after, victims_of
 from chaosblink.recording.clients import unused
 from chaosblink.recording.traits import Traits, traits_of
 
@@ -85,7 +85,7 @@ def course(recorded: Round, stages: Blame | None) -> Course:
         leader_ms=leader.ms if visible else None,
         accepted_ms=_accepted_ms(recorded, leader),
         followed_ms=stages.stage("proxy follows").ms if followed_ms == 0 else followed_ms,
-        undone_ms=None if undone is None else _ms(undone, t0),
+        undone_ms=None if undone is None else ms_after(undone, t0),
         slowest_stock_client=max(waited, key=lambda each: each[1], default=("", 0.0)),
         waits=tuple(wait for wait in waits if wait.component in ("", recorded.led)),
         fault=fault,
@@ -101,7 +101,7 @@ def hit_stores(recorded: Round) -> dict[str, str]:
     """Return the store under fault and every other one that has a victim, each with its component."""
     victims, found = victims_of(recorded), {recorded.store: recorded.led}
     for store, roles in roles_by_store(recorded).items():
-        if any(_instance(event) in victims for event in roles):
+        if any(instance_of(event) in victims for event in roles):
             found[store] = str(roles[0].data["component"])
     return found
 
@@ -109,8 +109,8 @@ def hit_stores(recorded: Round) -> dict[str, str]:
 def _led_by_victims(recorded: Round) -> list[str]:
     """Return the components whose leader the fault has hit."""
     victims = victims_of(recorded)
-    before = {_instance(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at}
-    return [str(event.data["component"]) for name, event in before.items() if name in victims and _leads(event)]
+    before = {instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at}
+    return [str(event.data["component"]) for name, event in before.items() if name in victims and leads(event)]
 
 
 def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
@@ -123,4 +123,4 @@ def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
     refused = any(op.outcome == "fail" and first - brief <= op.end <= first for op in answered)
     direct = [op for op in answered if op.outcome == "ok" and kind_of(op.path) == DIRECT]
     delayed = any(op.start <= first - brief and op.end <= first + brief / 2 for op in direct)
-    return _ms(first, recorded.hit_at) if first - led_at >= brief and (refused or delayed) else None
+    return ms_after(first, recorded.hit_at) if first - led_at >= brief and (refused or delayed) else None

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.wording import in_rounds
 
 MOMENTS = {
     "detected": "when the failure was detected",
@@ -64,8 +65,3 @@ def sentences(rounds: Sequence[Sequence[Hit]]) -> list[str]:
         said for each in rounds for said in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in each)
     )
     return [f"{said}, {in_rounds(count, len(rounds))}." for said, count in seen.items()]
-
-
-def in_rounds(count: int, rounds: int) -> str:
-    """Return `in 2 of 3 rounds`, or `in the only round`."""
-    return f"in {count} of {rounds} rounds" if rounds > 1 else "in the only round"

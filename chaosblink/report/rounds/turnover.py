@@ -16,7 +16,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import by_outcome
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.traits import traits_of
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.wording import counted
 
 _SOON_NS = 2_000_000_000
 """A login that begins within this time after a server's change may have suffered from it."""

@@ -24,7 +24,6 @@ from chaosblink.conformance.charts.renderer import Chart
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.impact.rulings import key
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.system import environment
@@ -122,7 +121,7 @@ def surprises(folder: Path) -> list[str]:
     """Return a line for each failure that is not known. Late times count: `--slow-machine` only prevents repeats."""
     outcome = decide(folder)
     new = {*outcome.failing, *outcome.let_pass} - {*outcome.known}
-    return [f"{key(row)}: {row['verdict']}: {row['why']}" for row in outcome.rows if key(row) in new]
+    return [f"{each.key}: {each.verdict}: {each.why}" for each in outcome.verdicts if each.key in new]
 
 
 def report(name: str, experiments: list[str], folders: list[Path]) -> list[str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib.util
 import json
 import sys
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +13,8 @@ from click.testing import CliRunner
 
 from blinkchamber.locations import SCRIPTS
 from chaosblink.judgement.deciding import known
-from chaosblink.judgement.verdicts import Verdict
 from chaosblink.recording import circumstances
+from chaosblink.recording.verdicts import Measured, Verdict
 
 FOLDER = SCRIPTS.parent / "platform/upstream/bitnami"
 KILL, ISOLATE, LOSS = "redis-master-kill", "redis-master-isolate", "nothing-acknowledged-is-lost"
@@ -45,8 +44,8 @@ def measure(monkeypatch: pytest.MonkeyPatch) -> Any:
 def test_only_new_findings_and_missing_data_are_reported(
     measure: Any, tmp_path: Path, fault: str, word: Any, lost: int | None, is_new: bool
 ) -> None:
-    verdict = Verdict(fault, LOSS, "", "redis", 0, None, "writes", {"rounds": [lost]}, word, "lost", [], "")
-    (tmp_path / "verdicts.json").write_text(json.dumps([asdict(verdict)]))
+    verdict = Verdict(fault, LOSS, "", "redis", 0, None, "writes", Measured([lost]), word, "lost", [], "")
+    (tmp_path / "verdicts.json").write_text(json.dumps([verdict.to_json()]))
     (tmp_path / "run.json").write_text('{"wall": "2026-01-01"}')
     with circumstances.changed(tmp_path) as stored:
         stored.known = known.read(measure.known_findings("safest"))

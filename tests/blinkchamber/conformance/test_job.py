@@ -12,7 +12,8 @@ import pytest
 
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suite_results
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
+from chaosblink.recording.files import CONFORMANCE
+from chaosblink.recording.verdicts import Measured, Verdict
 
 TRIED = """
 import pytest
@@ -100,7 +101,7 @@ def test_the_suites_add_their_verdicts_to_a_chaos_run(tmp_path: Path) -> None:
 def test_a_repeat_in_one_folder_hides_no_failure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     first = {"a": "fail", "b": "unknown", "c": "pass", "d": "unknown", "e": "pass"}
     for words in (first, {"a": "pass", "b": "pass", "c": "fail", "d": "not run"}):
-        found = [Verdict("", name, name, "", 0, None, "", {}, word, "", [], "") for name, word in words.items()]
+        found = [Verdict("", name, name, "", 0, None, "", Measured(), word, "", [], "") for name, word in words.items()]
         suite_results.store(tmp_path, found)
     stored = json.loads((tmp_path / CONFORMANCE).read_text())
     assert {each["promise"]: each["verdict"] for each in stored} == first | {"b": "pass", "c": "fail"}

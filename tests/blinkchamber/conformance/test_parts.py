@@ -6,7 +6,6 @@ import json
 import socket
 import ssl
 import threading
-from dataclasses import asdict
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
@@ -19,8 +18,9 @@ from blinkchamber.conformance import job, tls_versions
 from blinkchamber.conformance.metrics_page import fires, names, samples
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.conformance.wire import wire
-from chaosblink.judgement.verdicts import CONFORMANCE, judge
+from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import PlatformError, Target
+from chaosblink.recording.files import CONFORMANCE
 from chaosblink.waiting import Timeout
 
 
@@ -113,7 +113,7 @@ def run_with(folder: Path, text: str) -> Path:
 def test_conformance_verdicts_are_listed_with_the_others(tmp_path: Path) -> None:
     listed = VerdictList()
     listed.pytest_xdist_node_collection_finished(["suites/vault/test_conformance.py::test_every_node_votes"])
-    run = run_with(tmp_path, json.dumps([asdict(one) for one in listed.verdicts({}, by_pytest)]))
+    run = run_with(tmp_path, json.dumps([one.to_json() for one in listed.verdicts({}, by_pytest)]))
     (verdict,) = judge(run)
     assert (verdict.experiment, verdict.verdict) == ("conformance", "unknown")
     assert "did not report" in verdict.why

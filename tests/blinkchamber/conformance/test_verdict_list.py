@@ -44,13 +44,12 @@ def test_dies(): os._exit(9)
 """
 PROGRAM = """
 import json, sys
-from dataclasses import asdict
 import pytest
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 listed = VerdictList()
 pytest.main([*sys.argv[1:], "-q", "-p", "no:cacheprovider", "--import-mode=importlib"], plugins=[listed])
 found = listed.verdicts({b"hunter2hunter2hunter2": "redis-password"}, by_pytest)
-print("\\n" + json.dumps([asdict(one) for one in found]))
+print("\\n" + json.dumps([one.to_json() for one in found]))
 """
 
 

@@ -73,25 +73,25 @@ def cpu(instance: str, percent: float) -> list[Event]:
 )
 def test_a_late_time_is_not_timed_only_if_the_machine_was_slow_meanwhile(events: list[Event], verdict: str) -> None:
     found = judged(BACK, recorded(events, ("fail", 9)))
-    assert (found.verdict, round(found.measured["max"], -2)) == (verdict, 9000)
+    assert (found.verdict, round(found.measured.max, -2)) == (verdict, 9000)
 
 
 @pytest.mark.parametrize(
     ("away_s", "work", "idle", "verdict", "too_small"),
     [
-        (5.9, 9, 0, "pass", None),
-        (6.1, 3, 0, "not timed", None),
-        (11.9, 3, 0.2, "not timed", None),
-        (12.1, 3, 0.2, "fail", None),
-        (30, 9, 0.1, "fail", None),
+        (5.9, 9, 0, "pass", False),
+        (6.1, 3, 0, "not timed", False),
+        (11.9, 3, 0.2, "not timed", False),
+        (12.1, 3, 0.2, "fail", False),
+        (30, 9, 0.1, "fail", False),
         (12.1, 3, 0, "not timed", True),
-        (6.1, 1, 0, "fail", None),
-        (30, 1, 0, "fail", None),
+        (6.1, 1, 0, "fail", False),
+        (30, 1, 0, "fail", False),
     ],
 )
 def test_the_table(away_s, work, idle, verdict, too_small):
     found = judged(BACK, recorded(machine(ALWAYS, work, idle=idle), ("fail", away_s)))
-    assert (found.verdict, found.measured.get("too_small")) == (verdict, too_small)
+    assert (found.verdict, found.measured.too_small) == (verdict, too_small)
 
 
 @pytest.mark.parametrize(

@@ -14,9 +14,9 @@ from chaosblink.judgement.verdicts import judge
 from chaosblink.recording.files import ARRIVALS
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.round_folder import load
-from chaosblink.report.overview import answers
 from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
+from tests.support import answers
 from tests.support.synthetic_run import build
 
 KILL, SECOND = "postgresql-primary-kill", 10**9
@@ -93,14 +93,14 @@ def test_a_copy_does_not_replace_a_planned_round(run, original, copy):
     shutil.copytree(run / KILL / f"round-0{original}", run / KILL / f"round-0{copy}", dirs_exist_ok=True)
     found = amiss(run)["postgresql-writes-back"]
     why = f"round {copy}: round-0{copy} is a copy of {KILL}/round-0{original}, so this round is missing"
-    assert (found.verdict, found.why, found.measured["n"]) == ("unknown", why, 1)
+    assert (found.verdict, found.why, found.measured.n) == ("unknown", why, 1)
 
 
 def test_a_renumbered_copy_does_not_replace_a_planned_round(run):
     copy = shutil.copytree(run / KILL / "round-01", run / KILL / "round-02", dirs_exist_ok=True)
     note(copy, folder=f"{KILL}/round-02", round=2, seed=7)
     found = amiss(run)["postgresql-writes-back"]
-    assert (found.verdict, found.measured["n"]) == ("unknown", 1)
+    assert (found.verdict, found.measured.n) == ("unknown", 1)
     assert f"round-02 is a copy of {KILL}/round-01" in found.why
 
 

@@ -12,6 +12,7 @@ from chaosblink.judgement.checkers.single_points import served_without
 from chaosblink.report.overview.single_points import single_points
 from tests.support.synthetic_history import T0, a_round, history
 from tests.support.synthetic_scenarios import SECOND
+from tests.support.verdicts import a_verdict
 
 PATH, HELD_S = "postgresql/fresh", 60
 AWAY = {"victims": ["etcd"], "planned_s": 30}
@@ -83,7 +84,7 @@ def listed(**experiments):
     promised, ran = {}, []
     for name, rounds in experiments.items():
         promise = SimpleNamespace(checker="served_without", arguments={"accepted": name == "accepted"})
-        promised[name] = [({"verdict": name, "measured": {"rounds": [count for _, count in rounds]}}, promise)]
+        promised[name] = [a_verdict({"verdict": name, "measured": {"rounds": [count for _, count in rounds]}}, promise)]
         figures = [SimpleNamespace(recorded=SimpleNamespace(number=1, settings={"victims": hit})) for hit, _ in rounds]
         ran += [SimpleNamespace(name=name, rounds=figures)] if rounds else []
     return single_points(promised, ran).sentences()

@@ -12,7 +12,8 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.storm import storm_leaders, storm_logins, storm_loss, storm_redundancy
 from chaosblink.platforms.file.method_settings import Description
-from chaosblink.report.overview import answers
+from tests.support import answers
+from tests.support.verdicts import a_verdict
 
 S = 10**9
 
@@ -75,7 +76,7 @@ def test_a_missing_plan_wave_proof_or_undo_is_unknown(checker):
 
 def test_the_first_page_states_what_a_storm_promises_for_logins() -> None:
     [promise] = [each for each in promises.load() if each.checker == "storm_logins"]
-    answer = answers.logins([({"verdict": "fail", "bound": 20000, "measured": {"max": 21000}}, promise)], [])
+    answer = answers.logins([a_verdict({"verdict": "fail", "bound": 20000, "measured": {"max": 21000}}, promise)], [])
     assert (answer.promised, answer.verdict) == ("20 s after a wave", "fail")
     assert answer.remarks == ["logins down after a wave: 21 s (limit 20 s)"]
 

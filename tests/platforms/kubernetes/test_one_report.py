@@ -20,7 +20,8 @@ from blinkchamber.lifecycle import cluster_life
 from blinkchamber.runs import suite_results
 from chaosblink.cli import main
 from chaosblink.experiments.options import Options
-from chaosblink.judgement.verdicts import Verdict, read_verdicts
+from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.runs import run_folder
 from chaosblink.system.locations import ROOT
 from tests.support import synthetic_run
@@ -37,7 +38,9 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
 
     def record(command: str, folder: Path) -> list[Verdict]:
         found = [
-            Verdict("conformance", command, f"Test of {command}", "", None, None, "", {}, words[command], "", [], "")
+            Verdict(
+                "conformance", command, f"Test of {command}", "", None, None, "", Measured(), words[command], "", [], ""
+            )
         ]
         suite_results.store(folder, found)
         return found

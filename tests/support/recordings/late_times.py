@@ -9,9 +9,10 @@ from typing import Any
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.verdicts import Verdict, judge_experiment
+from chaosblink.judgement.verdicts import judge_experiment
 from chaosblink.recording.files import ADDED
 from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.verdicts import Verdict
 from tests.support.synthetic_history import T0, a_round, history
 from tests.support.synthetic_scenarios import SECOND
 

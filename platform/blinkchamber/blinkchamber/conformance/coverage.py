@@ -19,7 +19,7 @@ MAIL = ("mailfront", "postfix", "dovecot", "webmail")
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class Requirement:
     """One row of the owner's document, the folders of `suites/` that test it, and the components that get faults."""
 
     title: str
@@ -27,31 +27,31 @@ class Row:
     components: tuple[str, ...] = ()
 
 
-ROWS = (
-    Row("ZITADEL: 2 nodes or more behind a load balancer", ("identity",), ("identity",)),
-    Row("Event streaming with priority queues", ("eventrelay",), ("eventrelay",)),
-    Row("Vault: 3 nodes or more, Raft, policies", ("vault",), ("vault",)),
-    Row("Secrets by file (injector pattern)", ("secrets",)),
-    Row("PostgreSQL: 3 replicas, streaming", ("postgresql",), ("postgresql",)),
-    Row("PgPool: 2", ("pgpool",), ("pgpool",)),
-    Row("Redis: 3 masters, 3 replicas", ("redis",), ("redis",)),
-    Row("Redis: 3 Sentinels", ("sentinel",), ("sentinel",)),
-    Row("Ingress controller, TLS", ("edge", "certificates"), ("edge", "certificates")),
-    Row("Kubernetes: budgets, placement, probes, network policies, rights", ("kubernetes",)),
-    Row("Mailu (a stand-in of Postfix, Dovecot, Roundcube, nginx)", ("mail",), MAIL),
-    Row("Longhorn", ("storage",), ("replica", "volume", "fileservice")),
-    Row("Custom apps: video processing", ("videoapp",), ("videoapp",)),
-    Row("Values (outage bounds and rules of the live configuration)", ("bounds", "readiness")),
-    Row("Metrics and alerts", ("monitoring",), ("prometheus", "alertmanager")),
-    Row("Procedures: deploy, back up, restore, scale", ("backup", "procedures"), ("backup",)),
-    Row("Where the document contradicts itself (docs/findings.md)", ("findings",)),
+REQUIREMENTS = (
+    Requirement("ZITADEL: 2 nodes or more behind a load balancer", ("identity",), ("identity",)),
+    Requirement("Event streaming with priority queues", ("eventrelay",), ("eventrelay",)),
+    Requirement("Vault: 3 nodes or more, Raft, policies", ("vault",), ("vault",)),
+    Requirement("Secrets by file (injector pattern)", ("secrets",)),
+    Requirement("PostgreSQL: 3 replicas, streaming", ("postgresql",), ("postgresql",)),
+    Requirement("PgPool: 2", ("pgpool",), ("pgpool",)),
+    Requirement("Redis: 3 masters, 3 replicas", ("redis",), ("redis",)),
+    Requirement("Redis: 3 Sentinels", ("sentinel",), ("sentinel",)),
+    Requirement("Ingress controller, TLS", ("edge", "certificates"), ("edge", "certificates")),
+    Requirement("Kubernetes: budgets, placement, probes, network policies, rights", ("kubernetes",)),
+    Requirement("Mailu (a stand-in of Postfix, Dovecot, Roundcube, nginx)", ("mail",), MAIL),
+    Requirement("Longhorn", ("storage",), ("replica", "volume", "fileservice")),
+    Requirement("Custom apps: video processing", ("videoapp",), ("videoapp",)),
+    Requirement("Values (outage bounds and rules of the live configuration)", ("bounds", "readiness")),
+    Requirement("Metrics and alerts", ("monitoring",), ("prometheus", "alertmanager")),
+    Requirement("Procedures: deploy, back up, restore, scale", ("backup", "procedures"), ("backup",)),
+    Requirement("Where the document contradicts itself (docs/findings.md)", ("findings",)),
 )
 
 
 def text(root: Path = ROOT) -> str:
     """Return the whole page."""
     known, promised = {target: _experiments(root, target) for target in TARGETS}, promises.load()
-    rows = [_line(row, root, known, promised) for row in ROWS]
+    rows = [_line(row, root, known, promised) for row in REQUIREMENTS]
     heads = ["row of the owner's document", "conformance, local", "conformance, Kubernetes", "chaos, local"]
     heads += ["chaos, Kubernetes", "promises"]
     lines = [
@@ -74,7 +74,7 @@ Experiments = dict[str, list[str]]
 """Tags of the experiments by name."""
 
 
-def _line(row: Row, root: Path, known: dict[str, Experiments], promised: list[promises.Promise]) -> list[str]:
+def _line(row: Requirement, root: Path, known: dict[str, Experiments], promised: list[promises.Promise]) -> list[str]:
     counts = [sum(tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
     chosen = {target: [name for name, tags in known[target].items() if _of(row, tags)] for target in TARGETS}
     judged = [p for p in promised if set(p.experiments) & {name for names in chosen.values() for name in names}]
@@ -86,7 +86,7 @@ def _line(row: Row, root: Path, known: dict[str, Experiments], promised: list[pr
     ]
 
 
-def _of(row: Row, tags: list[str]) -> bool:
+def _of(row: Requirement, tags: list[str]) -> bool:
     return bool(set(row.components) & set(tags))
 
 
@@ -139,8 +139,10 @@ def _targets(marks: list[ast.expr]) -> tuple[str, ...]:
 def _beyond(root: Path, known: Experiments) -> list[str]:
     """Return lines for the suites and experiments that belong to no row, so that none is omitted silently."""
     folders = {path.parent.name for path in (root / "suites").glob("*/test_*.py")}
-    suites = sorted(name for name in folders - {suite for row in ROWS for suite in row.suites} if tests(root, name))
-    loose = sorted(name for name in known if not any(_of(row, known[name]) for row in ROWS))
+    suites = sorted(
+        name for name in folders - {suite for row in REQUIREMENTS for suite in row.suites} if tests(root, name)
+    )
+    loose = sorted(name for name in known if not any(_of(row, known[name]) for row in REQUIREMENTS))
     lines = [f"Suites beyond the document: {', '.join(suites)}."] if suites else []
     return lines + ([f"Experiments on no single row: {', '.join(loose)}."] if loose else [])
 

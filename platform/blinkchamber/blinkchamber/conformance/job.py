@@ -21,12 +21,13 @@ from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import suite_results
 from blinkchamber.runs.suites import INTERRUPTED, try_files
-from chaosblink.judgement.checkers.facts import What, is_about
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.publish.outputs import publish
 from chaosblink.recording import circumstances
+from chaosblink.recording.files import CONFORMANCE
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
 from chaosblink.system.locations import IN_CHECKOUT
 from chaosblink.system.terminal import aligned
@@ -200,9 +201,9 @@ def _store_ending(folder: Path, code: int, words: set[str]) -> None:
     """Fail the run if pytest was interrupted, or if it failed or passed nothing and no verdict says so."""
     ending = "suites-end", "The suites come to their end, and a test passes", f"pytest ended with exit code {code}"
     if code == INTERRUPTED:
-        circumstances.fail(folder, circumstances.Failure(*ending, code=130))
+        circumstances.fail(folder, circumstances.RunFailure(*ending, code=130))
     elif (code or "pass" not in words) and not words & {"fail", "unknown"}:
-        circumstances.fail(folder, circumstances.Failure(*ending))
+        circumstances.fail(folder, circumstances.RunFailure(*ending))
     else:
         circumstances.clear(folder, ending[0])
 
@@ -230,10 +231,10 @@ def _print(verdicts: list[Verdict]) -> None:
         click.echo(line)
     for component, found in by_component.items():
         for each in found:
-            if each.verdict not in {"pass", "not run"} or any(is_about(one, What.SECOND_ATTEMPT) for one in each.facts):
+            if each.verdict not in {"pass", "not run"} or each.facts_about(What.SECOND_ATTEMPT):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
     skipped = [each for each in verdicts if each.verdict == "not run"]
-    due = [each.why for each in skipped if not any(is_about(fact, What.DOES_NOT_APPLY) for fact in each.facts)]
+    due = [each.why for each in skipped if not each.facts_about(What.DOES_NOT_APPLY)]
     if len(skipped) > len(due):
         click.echo(f"{len(skipped) - len(due)} tests are not for this platform; the report says why")
     reasons = Counter(due).most_common()

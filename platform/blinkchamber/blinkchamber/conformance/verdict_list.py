@@ -12,9 +12,9 @@ import pytest
 from blinkchamber.conformance.exposure import DOES_NOT_APPLY, named_in
 from blinkchamber.conformance.timing import NOT_TIMED
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.verdicts import Verdict, Word
+from chaosblink.recording.files import CONFORMANCE
+from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 
-EXPERIMENT = "conformance"
 ONLY_AGAIN = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
 NAMES = {
@@ -74,25 +74,24 @@ def _verdict(
     why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(told.get("found", "")), secrets)
     measured = told.get("measured")
     return Verdict(
-        experiment=EXPERIMENT,
+        experiment=SUITES,
         promise=f"{path.split('/')[-2]}/{name.split('::')[-1].removeprefix('test_').replace('_', '-')}",
         sentence=sentence(name),
         component=str(told.get("component") or path.split("/")[-2]),
         bound=told.get("bound"),
         configured_bound=None,
         unit=str(told.get("unit", "")),
-        measured={"rounds": [] if measured is None else [measured], "median": measured, "max": measured}
-        | {"n": 0 if measured is None else 1},
+        measured=Measured() if measured is None else Measured([measured], median=measured, max=measured, n=1),
         verdict=word,
         why=why,
-        evidence=["conformance.json"],
+        evidence=[CONFORMANCE],
         reproduce=command(test.partition("@")[0]),
         seconds=round(sum(report.duration for report in reports), 3),
         facts=[Fact(what, detail=why).stored()] if why else [],
     )
 
 
-def _judge(reports: list[pytest.TestReport]) -> tuple[Word, str]:
+def _judge(reports: list[pytest.TestReport]) -> tuple[Judgement, str]:
     """Return verdict and reason; a failed setup or teardown says nothing about the platform and is unknown."""
     for report in reports:
         if report.failed:

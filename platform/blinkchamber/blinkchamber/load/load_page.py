@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from blinkchamber.load.steps import KNEE_FILE
-from chaosblink.publish.outputs import write_page
 from chaosblink.report import conditions
 from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
+from chaosblink.report.page import write_page
 from chaosblink.system import text_files
 
 Step = dict[str, Any]

@@ -30,7 +30,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, of_context
 from chaosblink.platforms.kubernetes.changes import set_aside
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.report.verdict_view import counted
+from chaosblink.report.wording import counted
 from chaosblink.system.environment import for_tools
 from chaosblink.system.interrupts import undisturbed
 from chaosblink.system.state import write_private

@@ -20,10 +20,10 @@ from chaosblink.experiments.options import Options
 from chaosblink.history import ELAPSED
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
 from chaosblink.judgement.checkers.durability import LEADERS
-from chaosblink.judgement.verdicts import Verdict
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
 from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
 from chaosblink.runs.run import BROKEN, opened
 

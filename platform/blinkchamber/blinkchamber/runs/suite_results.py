@@ -5,23 +5,20 @@ In a cluster, the suites need other accounts than a run, so each has a command a
 
 from __future__ import annotations
 
-import json
 import shutil
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import asdict
 from pathlib import Path
 
 import click
 
 from blinkchamber.cluster.target import state_of
-from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import context_of
 from chaosblink.recording import circumstances
-from chaosblink.recording.files import RUN
+from chaosblink.recording.files import CONFORMANCE, RUN
+from chaosblink.recording.verdicts import Verdict, read_if_there, write
 from chaosblink.signoff.signature import is_signed
-from chaosblink.system import text_files
 
 _FRESH_H = 2
 """Hours for which a result may join a run. An older one may be about another release."""
@@ -30,7 +27,7 @@ _FRESH_H = 2
 def stored(file: Path) -> list[Verdict]:
     """Return the verdicts in a file; none if it does not exist."""
     try:
-        return [Verdict(**entry) for entry in text_files.read_json(file)] if file.exists() else []
+        return read_if_there(file)
     except TypeError:
         raise PlatformError(f"{file} is no list of verdicts: remove it, or leave out --into") from None
 
@@ -44,14 +41,12 @@ def store(folder: Path, verdicts: list[Verdict]) -> None:
             click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
     taken = {each.promise for each in kept}
     together = [*kept, *(each for each in verdicts if each.promise not in taken)]
-    text_files.write_text(
-        folder / CONFORMANCE, json.dumps([*map(asdict, together)], indent=1, ensure_ascii=False) + "\n"
-    )
+    write(folder / CONFORMANCE, together)
 
 
 def store_absence(run: Path, command: str, why: str) -> None:
     """Fail a run because it lacks the tests of this command."""
-    circumstances.fail(run, circumstances.Failure(f"{command}-included", f"The report includes {command}", why))
+    circumstances.fail(run, circumstances.RunFailure(f"{command}-included", f"The report includes {command}", why))
 
 
 def remember(name: str, command: str, folder: Path | None) -> None:

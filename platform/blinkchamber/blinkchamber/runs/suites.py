@@ -96,7 +96,7 @@ def _tie_to_promises(session: Any) -> None:
     tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
     if tied:
         marked = (msgspec.structs.replace(each, follows_promises=each in tied) for each in results)
-        own_tests._store(session.folder, marked)
+        own_tests.replace_all(session.folder, marked)
 
 
 def _verdicts(session: Any, experiment: str) -> set[str]:

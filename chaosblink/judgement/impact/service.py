@@ -1,0 +1,321 @@
+"""Works out what a fault did to writes and to logins, over all rounds of its experiment.
+
+Both have one main figure, the worst round's time without service. The other fields say what that figure would hide.
+
+Three kinds of clients write: our probers, stock client libraries with their usual settings, and the user's own
+applications. Logins come from our login prober and from Locust, whose simulated people retry.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from chaosblink.history import LOCUST, OWN_PATH, store_of
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.logins import Logins
+from chaosblink.judgement.checkers.outage import Outage
+from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, covers_a_writer, downtimes, of_servers
+from chaosblink.judgement.impact.measured import MeasuredRound, has_a_store
+from chaosblink.judgement.impact.served import SLOW
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict, worst_word
+
+STALL_MS = 1000
+"""The shortest pause between successful writes, or extra outage of a client library, that is reported."""
+
+# The names of checkers.
+NO_FAILED_WRITES = ("steady", "bystanders")
+NO_FAILED_LOGINS, LOGINS_AFTER_WAVE = "logins", "storm_logins"
+_ABOUT_LIBRARIES = ("applications", "each_stock_outage")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OutageTime:
+    """A time without service, and the promise about it. Unless it has `ended`, `ms` is only a lower bound."""
+
+    ms: float | None
+    ended: bool = True
+    verdict: str = NOT_RUN
+    checker: str = ""
+    bound: float | None = None
+    judged_ms: float | None = None
+    """The figure that is compared with the bound."""
+    allows_no_failure: bool = False
+
+
+def worst_of(verdicts: Iterable[Verdict]) -> Verdict | None:
+    """Return the worst verdict. Among equals, a time comes before a count, and then the highest figure."""
+
+    def rank(each: Verdict) -> tuple[int, bool, float]:
+        return ORDER.index(each.verdict), each.checker in NO_FAILED_WRITES, -(each.worst or 0)
+
+    return min(verdicts, key=rank, default=None)
+
+
+def _word_of(checker: str, verdicts: Iterable[Verdict]) -> str:
+    """Return the worst word that a checker gave."""
+    return worst_word(*(each.verdict for each in verdicts if each.checker == checker))
+
+
+class Aftermath(NamedTuple):
+    """What went wrong for some clients besides their outage."""
+
+    verdict: str
+    worse: list[str]
+    """How they were served worse than before the fault: `stayed slow`, `kept failing`, or both."""
+    needed_undo: set[str]
+    """The paths whose service returned only after we undid the fault."""
+
+
+def aftermath(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound], chosen: Callable[[str], bool]) -> Aftermath:
+    """Return the aftermath for the `chosen` paths.
+
+    Failures near a round's end count only if they broke the promise of normal service. Runs without that promise ended
+    soon after the outage, so such failures are part of it.
+    """
+    normal_service = _word_of("normal_service", verdicts)
+    ways = {how for one in rounds for path, how in one.served.worse.items() if chosen(path)}
+    worse = sorted(ways if normal_service == FAIL else ways & {SLOW})
+    needed_undo = {path for one in rounds for path in one.served.aided if chosen(path)}
+    if needed_undo:
+        return Aftermath(FAIL, worse, needed_undo)
+    return Aftermath(normal_service if worse else NOT_RUN, worse, needed_undo)
+
+
+# Writes
+
+
+class LibraryOutage(NamedTuple):
+    """The time for which a stock client library could not write."""
+
+    ms: float
+    path: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WriteImpact:
+    """What happened to our own writers. The user's applications count only if we wrote to no store ourselves."""
+
+    verdict: str
+    time: OutageTime
+    downtime: Downtime[MeasuredRound]
+    """The rounds behind `time`."""
+    other_store_ms: float
+    """The longest time without writes under any other promise."""
+    no_failures: Verdict | None
+    """The worst verdict on a promise that no write fails."""
+    failed: float
+    """How many writes failed under that promise, in all rounds."""
+    worse: list[str]
+    """As in `Aftermath`."""
+    prober_needed_undo: bool
+    library_needed_undo: bool
+    needs_victims: bool
+    """Whether the fault hit most of the store's servers, so that writes had to wait for one of them."""
+    late_library: Verdict | None
+    """The worst verdict on client libraries, if one of them was late."""
+    unlimited_library: LibraryOutage | None
+    """A client library that was down clearly longer than our probers, and that no promise limits."""
+
+
+def writes_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> WriteImpact:
+    """Return what happened to writes in an experiment with these verdicts and rounds."""
+    # 1. The main figure comes from the most important promise about our own writers.
+    our_verdicts, our_rounds = verdicts, rounds
+    if has_a_store(rounds):
+        our_verdicts, our_rounds = of_servers(verdicts), [*map(_without_applications, rounds)]
+    downtime, *other_downtimes = downtimes(our_verdicts, our_rounds)
+    no_failures = worst_of(filter(_forbids_failed_writes, our_verdicts))
+    time = _time_without_writes(downtime, no_failures)
+
+    # 2. Writers may have stayed slow, or a client library may have needed longer than our probers.
+    after = aftermath(verdicts, rounds, _is_our_writer)
+    probers = {path.path for one in rounds for path in one.paths}
+    late_library = None if after.needed_undo else worst_of(filter(_is_late_library, verdicts))
+
+    return WriteImpact(
+        verdict=worst_word(time.verdict, after.verdict, late_library.verdict if late_library else NOT_RUN),
+        time=time,
+        downtime=downtime,
+        other_store_ms=_longest_of_a_store(other_downtimes),
+        no_failures=no_failures,
+        failed=_sum_of_rounds(no_failures) if no_failures else 0,
+        worse=after.worse,
+        prober_needed_undo=bool(after.needed_undo & probers),
+        library_needed_undo=bool(after.needed_undo - probers),
+        needs_victims=bool(time.ms) and any(one.served.needs_victims for one in rounds),
+        late_library=late_library,
+        unlimited_library=_unlimited_library(verdicts, rounds, at_least_ms=(time.ms or 0) + STALL_MS),
+    )
+
+
+def _without_applications(one: MeasuredRound) -> MeasuredRound:
+    return replace(one, paths=[each for each in one.paths if not each.path.startswith(OWN_PATH)])
+
+
+def _is_our_writer(path: str) -> bool:
+    return path not in (LOGIN, LOCUST) and not path.endswith("/read") and not path.startswith(OWN_PATH)
+
+
+def _forbids_failed_writes(verdict: Verdict) -> bool:
+    return verdict.checker in NO_FAILED_WRITES and covers_a_writer(verdict.terms.paths) and verdict.verdict != NOT_RUN
+
+
+def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict | None) -> OutageTime:
+    """Return the worst round's time, together with what is promised about it."""
+    worst, ms = downtime.worst, None
+    if worst and (worst.ms or (worst.complete and downtime.verdict != UNKNOWN)):
+        ms = worst.ms  # only a complete recording can prove a time of 0
+
+    if downtime.checker:
+        allows_no_failure = not downtime.bound
+    elif no_failures:
+        # If writes failed and the promise was kept all the same, it must be about other stores.
+        is_about_other_stores = no_failures.verdict == PASS and any(each.ms for each in downtime.rounds)
+        allows_no_failure = not is_about_other_stores
+    else:
+        allows_no_failure = False
+
+    return OutageTime(
+        ms=ms,
+        ended=bool(worst and worst.complete),
+        verdict=worst_word(downtime.verdict, no_failures.verdict if no_failures else NOT_RUN),
+        checker=downtime.checker,
+        bound=downtime.bound,
+        judged_ms=downtime.judged_ms,
+        allows_no_failure=allows_no_failure,
+    )
+
+
+def _longest_of_a_store(others: Sequence[Downtime[MeasuredRound]]) -> float:
+    worst_rounds = [each.worst for each in others if each.worst]
+    return max((each.ms for each in worst_rounds if not each.outage.path.startswith(OWN_PATH)), default=0)
+
+
+def _sum_of_rounds(verdict: Verdict) -> float:
+    return sum(figure for figure in verdict.measured.rounds or [verdict.worst] if figure)
+
+
+def _is_late_library(verdict: Verdict) -> bool:
+    """Return whether a library was late. A good time can be `not timed` too, if our own clients were late."""
+    is_above_bound = (verdict.worst or 0) > (verdict.bound or 0)
+    is_late = verdict.verdict == FAIL or (verdict.verdict == NOT_TIMED and is_above_bound)
+    return verdict.checker in _ABOUT_LIBRARIES and is_late
+
+
+def _unlimited_library(
+    verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound], at_least_ms: float
+) -> LibraryOutage | None:
+    """Return the longest outage of a library on a store for which libraries have no promise."""
+    selectors = [each.terms.stores or "under-fault" for each in verdicts if each.checker in _ABOUT_LIBRARIES]
+    outages = []
+    for one in rounds:
+        limited = {store for selector in selectors for store in one.recorded.stores(selector)}
+        outages += [LibraryOutage(ms, path) for path, ms in one.libraries.items() if store_of(path) not in limited]
+    return max((each for each in outages if each.ms >= at_least_ms), default=None)
+
+
+# Logins
+
+
+class Tries(NamedTuple):
+    """One client's logins or requests in all rounds. Those that failed `in_flight` are among the `failed`."""
+
+    tried: int
+    failed: int
+    in_flight: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LoginImpact:
+    """What happened to the logins of our prober, to Locust's requests, and to Locust's people."""
+
+    verdict: str
+    time: OutageTime
+    promise: Verdict | None
+    """The worst verdict about logins. Its figure leaves out the writes that its promise may also cover."""
+    probed: Tries
+    background: Tries
+    never_back: int | None
+    """In how many rounds logins were down at the end; None if none was tried after the fault."""
+    slowest_ms: float
+    worse: list[str]
+    """As in `Aftermath`."""
+    needed_undo: bool
+    locked_out: int
+    """The people who never got in, from the fault on."""
+    locked_out_before: int
+    excused_ms: float | None
+    """If an outage of logins excuses those people, its length."""
+
+
+def is_about_logins(verdict: Verdict) -> bool:
+    """Return whether a verdict's promise covers logins."""
+    return verdict.checker in (NO_FAILED_LOGINS, LOGINS_AFTER_WAVE) or LOGIN in verdict.terms.paths
+
+
+def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> LoginImpact:
+    """Return the failed logins of all rounds, and the time without logins in the worst."""
+    about_logins = [*filter(is_about_logins, verdicts)]
+    promise = _with_figure_of_logins(worst_of(about_logins), rounds)
+    outages = [each for one in rounds for each in one.served.login_outages if each.operations]
+    never_back = sum(any(each.down_at_end for each in one.served.login_outages) for one in rounds) if outages else None
+    faults_in_a_row = any(each.checker in (EACH, LOGINS_AFTER_WAVE) for each in about_logins)
+    time = _time_without_logins(promise, outages, faults_in_a_row)
+    after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST))
+
+    # The time before a round's fault also belongs to the previous round, so a visit may be in both.
+    visits = [one.locked_out for one in rounds]
+    before = {visit for one in visits for visit in one.before}.difference(*(one.after for one in visits))
+    locked_out = sum(one.people["gave up"] + one.people["crowded"] for one in rounds)
+    about_people = _word_of("people", verdicts)
+    locks_people_out = about_people == FAIL and (locked_out or before)
+
+    return LoginImpact(
+        verdict=worst_word(time.verdict, after.verdict, FAIL if locks_people_out else NOT_RUN),
+        time=replace(time, ended=not never_back),
+        promise=promise,
+        probed=_tries(one.logins for one in rounds),
+        background=_tries(one.served.locust for one in rounds),
+        never_back=never_back,
+        slowest_ms=max((one.served.slowest_login_ms or 0 for one in rounds), default=0),
+        worse=after.worse,
+        needed_undo=bool(after.needed_undo),
+        locked_out=locked_out,
+        locked_out_before=len(before),
+        excused_ms=max((one.down_ms for one in visits), default=0) if about_people == PASS else None,
+    )
+
+
+def _with_figure_of_logins(verdict: Verdict | None, rounds: Sequence[MeasuredRound]) -> Verdict | None:
+    """Lower the figure of a promise about each interruption to that of the logins, if it also covers writes."""
+    if not (verdict and verdict.checker == EACH and verdict.worst and covers_a_writer(verdict.terms.paths)):
+        return verdict
+    interruptions = (each.longest_downtime_ms for one in rounds for each in one.served.login_outages)
+    longest = min(verdict.worst, max(interruptions, default=verdict.worst))
+    return replace(verdict, measured=replace(verdict.measured, max=longest))
+
+
+def _time_without_logins(promise: Verdict | None, outages: list[Outage], faults_in_a_row: bool) -> OutageTime:
+    """Return the worst round's time. Between faults in a row, only the interruptions add up."""
+    ms = max((each.downtime_ms if faults_in_a_row else each.down_ms for each in outages), default=None)
+    if promise is None:
+        return OutageTime(ms=ms)
+    verdict, checker, bound = promise.verdict, promise.checker, promise.bound
+    if checker == NO_FAILED_LOGINS:  # the logins that fail in flight are no outage
+        return OutageTime(ms=0 if verdict == PASS else ms, verdict=verdict, checker=checker, allows_no_failure=True)
+    if checker in (EACH, AFTER_HEAL, LOGINS_AFTER_WAVE):
+        judged_ms = promise.worst
+    else:
+        whole = (each.downtime_ms if faults_in_a_row else each.whole_at_least_ms for each in outages)
+        judged_ms = max(whole, default=None)
+    return OutageTime(
+        ms=ms, verdict=verdict, checker=checker, bound=bound, judged_ms=judged_ms, allows_no_failure=not bound
+    )
+
+
+def _tries(rounds: Iterable[Logins | None]) -> Tries:
+    recorded = [one for one in rounds if one]
+    failed, in_flight = sum(len(one.failed) for one in recorded), sum(len(one.in_flight) for one in recorded)
+    return Tries(sum(one.attempted for one in recorded), failed + in_flight, in_flight)

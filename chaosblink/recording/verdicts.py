@@ -1,0 +1,359 @@
+"""Defines the verdict on one promise, and reads and writes the three files of a run that hold verdicts.
+
+A checker returns a `Finding` for one round. `judgement.verdicts` combines the findings of all rounds into a `Verdict`,
+which every output then uses. Conformance tests and the user's own tests get a `Verdict` too.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, fields, replace
+from enum import Enum
+from math import isfinite
+from pathlib import Path
+from typing import Any, Final, Literal
+
+import msgspec
+
+from chaosblink.history import OWN_PATH
+from chaosblink.system import text_files
+
+SUITES, TESTS = "conformance", "tests"
+"""The `experiment` of a conformance test, and the `component` of one of the user's own tests."""
+
+Judgement = Literal["pass", "fail", "unknown", "not run", "not timed"]
+"""`not timed` means that a time was late, but the machine was too busy or too slow to blame the platform."""
+PASS: Final = "pass"
+FAIL: Final = "fail"
+UNKNOWN: Final = "unknown"
+NOT_RUN: Final = "not run"
+NOT_TIMED: Final = "not timed"
+NOT_KEPT: tuple[Judgement, ...] = (FAIL, UNKNOWN, NOT_TIMED)
+WORST_FIRST: tuple[Judgement, ...] = (*NOT_KEPT, NOT_RUN, PASS)
+"""The order in which the results of rounds decide a verdict: a pass needs all of them."""
+ORDER: tuple[str, ...] = (*NOT_KEPT, PASS, NOT_RUN)
+"""The order in which readers need to see verdicts."""
+
+
+def worst_word(*words: str) -> str:
+    """Return the first of these words in ORDER."""
+    return min(words, key=ORDER.index, default=NOT_RUN)
+
+
+class ErrorCount(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The number of operations that failed alike. `reason` is our client's code, and `said` is the server's answer."""
+
+    count: int
+    reason: str
+    said: str = ""
+    request: str = ""
+
+
+class StoredFact(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A checker's `Fact` as a verdict keeps it: with its round, the name of its kind, and its sentence."""
+
+    round: int | None = None
+    what: str
+    clients: Sequence[str] = ()
+    server: str = ""
+    other: str = ""
+    count: int | None = None
+    of: int | None = None
+    ms: float | None = None
+    was_ms: float | None = None
+    limit_ms: float | None = None
+    needed_undo: bool = False
+    """Whether service returned only after we undid the fault."""
+    errors: Sequence[ErrorCount] = ()
+    ids: Sequence[str] = ()
+    detail: str = ""
+    wave: int | None = None
+    text: str
+    is_inferred: bool = False
+    """Whether it was parsed from the reason of a verdict without facts. Such a fact is not written back."""
+
+    @classmethod
+    def from_json(cls, entry: Mapping[str, Any], number: int | None = None) -> StoredFact:
+        """Return the fact with these fields. `number` is its round, unless the entry has one."""
+        known: dict[str, Any] = {"round": number, "what": "note", "text": ""}
+        known |= {name: entry[name] for name in cls.__struct_fields__ if name in entry}
+        if known.get("errors"):
+            known["errors"] = msgspec.convert(known["errors"], list[ErrorCount])
+        return cls(**known)
+
+    def is_about(self, *kinds: Enum) -> bool:
+        """Return whether it has one of these kinds, which are members of `What`."""
+        return any(self.what == kind.name.lower() for kind in kinds)
+
+
+@dataclass(frozen=True, slots=True)
+class Harm:
+    """The size of a failure as a time, for a promise that counts lost writes or slow clients."""
+
+    ms: float | None = None
+    """How far from the fault writes were lost, or how slow clients stayed; None if no time describes the failure."""
+    total_loss: bool = False
+    """Whether a server lost most of its data, or most of our writes from before the fault."""
+    may_lose: str = ""
+    """The store whose `may_lose` setting could accept the loss."""
+
+
+@dataclass(frozen=True, slots=True)
+class Measured:
+    """The figures behind a verdict, in its unit."""
+
+    rounds: Sequence[float | None] = field(default_factory=list)
+    """The figure of each round that counts; None for a round without one."""
+    median: float | None = None
+    max: float | None = None
+    n: int | None = 0
+    """The number of rounds with a figure; None if the verdict is not about anything that has rounds."""
+    only_late: bool = True
+    """False if a promise about time was broken by something else, such as a prompt error."""
+    too_small: bool = False
+    """Whether the promise is not timed because a slow machine had no idle CPU."""
+    harm: Harm | None = None
+    follows_promises: bool = False
+    """Whether the verdict is that of a test which only repeats that a promise was not kept."""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether there are rounds, and each has a figure."""
+        return bool(self.rounds) and None not in self.rounds
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the four figures, and the other fields unless they have their defaults."""
+        figures, defaults = ("rounds", "median", "max", "n"), asdict(Measured())
+        return {name: value for name, value in asdict(self).items() if name in figures or value != defaults[name]}
+
+
+@dataclass(frozen=True, slots=True)
+class Terms:
+    """What a verdict's promise is about. These are stored with the promise, and not with the verdict."""
+
+    checker: str = ""
+    """Empty if the verdict is about a test or about the run itself."""
+    paths: Sequence[str] = ()
+    """The clients that the promise covers, such as `postgresql/fresh` or `login`."""
+    stores: str = ""
+    accepted: bool = False
+    """Whether the user accepts the victim as a single point of failure."""
+    bound_key: str = ""
+    """The key of the platform file that sets the bound."""
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """The verdict on one promise in one experiment."""
+
+    experiment: str
+    promise: str
+    """The promise's id."""
+    sentence: str
+    component: str
+    bound: float | None
+    configured_bound: float | None
+    """The longest outage that the servers' live settings allow, in ms."""
+    unit: str
+    measured: Measured
+    verdict: Judgement
+    why: str
+    evidence: list[str]
+    """Paths in the run's folder."""
+    reproduce: str
+    """The command that repeats the worst round."""
+    not_counted: dict[str, str] = field(default_factory=dict)
+    """The reason for each attempt that another one has replaced, by its number. A failed attempt always counts."""
+    seconds: float | None = None
+    """How long a test took; None for a promise, because each round serves all promises."""
+    facts: list[StoredFact] = field(default_factory=list)
+    """What `why` says, as fields."""
+    terms: Terms = field(default=Terms(), compare=False)
+
+    @classmethod
+    def without_figures(cls, experiment: str, promise: str, sentence: str, verdict: Judgement, why: str) -> Verdict:
+        """Return a verdict that rests on no measurement."""
+        return cls(experiment, promise, sentence, "", None, None, "", Measured(), verdict, why, [], "")
+
+    @property
+    def key(self) -> str:
+        """Its name in waivers and comparisons, `experiment/promise`."""
+        return f"{self.experiment}/{self.promise}"
+
+    @property
+    def checker(self) -> str:
+        """The name of its promise's checker; empty if it has none."""
+        return self.terms.checker
+
+    @property
+    def worst(self) -> float | None:
+        """The highest figure of its rounds; None unless that is a finite number."""
+        figure = self.measured.max
+        return figure if isinstance(figure, int | float) and isfinite(figure) else None
+
+    @property
+    def has_every_figure(self) -> bool:
+        """Whether no round lacks a figure. For a time, this means that service returned in every round."""
+        return self.worst is not None and None not in self.measured.rounds
+
+    @property
+    def exceeds_bound(self) -> bool:
+        """Whether a higher bound could have kept the promise."""
+        return self.has_every_figure and (self.worst or 0) > (self.bound or 0)
+
+    @property
+    def needed_undo(self) -> bool:
+        """Whether service returned only after we undid the fault."""
+        return any(fact.needed_undo for fact in self.facts)
+
+    @property
+    def has_weaker_evidence(self) -> bool:
+        """Whether its reason must be shown even if the promise was kept. Earlier releases said so only in words."""
+        notes = (fact.text for fact in self.facts if fact.what == "note")
+        return any(fact.what == "weaker_evidence" for fact in self.facts) or "weaker evidence" in "\n".join(notes)
+
+    @property
+    def is_about_application(self) -> bool:
+        """Whether its promise is about one of the user's own applications."""
+        return any(name.startswith(OWN_PATH) for name in (*self.terms.paths, self.terms.stores))
+
+    @property
+    def is_conformance(self) -> bool:
+        """Whether it is that of a conformance test. A user's experiment of that name has rounds."""
+        return self.experiment == SUITES and "round.json" not in str(self.evidence)
+
+    @property
+    def is_for_other_platforms(self) -> bool:
+        """Whether it is a conformance test that was skipped because this platform lacks what it tests."""
+        does_not_apply = any(fact.what == "does_not_apply" for fact in self.facts)
+        return self.verdict == NOT_RUN and self.is_conformance and does_not_apply
+
+    def facts_about(self, *kinds: Enum) -> list[StoredFact]:
+        """Return its facts of these kinds."""
+        return [fact for fact in self.facts if fact.is_about(*kinds)]
+
+    def counts_round(self, number: int) -> bool:
+        """Return whether an attempt counts for this verdict."""
+        return str(number) not in self.not_counted
+
+    def to_json(self) -> dict[str, Any]:
+        """Return its entry in a file of verdicts."""
+        entry = {each.name: getattr(self, each.name) for each in fields(self) if each.name != "terms"}
+        facts = msgspec.to_builtins([fact for fact in self.facts if not fact.is_inferred])
+        return entry | {"measured": self.measured.to_json(), "facts": facts}
+
+
+def write(file: Path, verdicts: Iterable[Verdict]) -> None:
+    """Write a file of verdicts."""
+    text_files.write_text(file, json.dumps([each.to_json() for each in verdicts], indent=1, ensure_ascii=False) + "\n")
+
+
+def read(file: Path) -> list[Verdict]:
+    """Return the verdicts in a file; OSError, ValueError or TypeError if it is missing or damaged."""
+    return [*map(from_json, json.loads(file.read_text(encoding="utf-8")))]
+
+
+def read_if_there(file: Path) -> list[Verdict]:
+    """Return the verdicts in a file, or none without it; FileError or TypeError if it is damaged."""
+    return [*map(from_json, text_files.read_json(file))] if file.exists() else []
+
+
+def read_failures(file: Path) -> list[Verdict]:
+    """Return the broken promises in a file; none if it is missing or damaged."""
+    try:
+        return [from_json(entry) for entry in entries_if_sound(file) if entry.get("verdict") == FAIL]
+    except TypeError:
+        return []
+
+
+def from_json(entry: Mapping[str, Any]) -> Verdict:
+    """Return an entry of any release as today's verdict; TypeError if it lacks a key or has a foreign one.
+
+    A null counts as empty, and a word that we do not know as unknown. Early releases stored no facts, so these are
+    parsed from the reason.
+    """
+    Verdict(**entry)  # checks the keys
+    texts = ("experiment", "promise", "sentence", "component", "unit", "why", "reproduce")
+    upgraded: dict[str, Any] = {name: str(entry[name] or "") for name in texts}
+    upgraded |= {
+        "measured": _measured(entry["measured"] or {}),
+        "verdict": _word(entry),
+        "evidence": [*map(str, entry["evidence"] or ())],
+        "not_counted": entry.get("not_counted") or {},
+        "facts": [*map(StoredFact.from_json, entry.get("facts") or ())] or _facts_in(upgraded["why"]),
+        "terms": Terms(),
+    }
+    return Verdict(**{**entry, **upgraded})
+
+
+def _word(entry: Mapping[str, Any]) -> str:
+    return word if (word := str(entry.get("verdict"))) in ORDER else UNKNOWN
+
+
+def _measured(entry: Mapping[str, Any]) -> Measured:
+    known: dict[str, Any] = {"n": None}
+    known |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
+    harm = Harm(**entry["harm"]) if entry.get("harm") else None
+    return replace(Measured(**known), rounds=known.get("rounds") or [], harm=harm)
+
+
+# These patterns match the wording of released versions, and must never change.
+_FOR_OTHER_PLATFORMS = re.compile(
+    r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp"
+)
+_REASON_OF_ROUND = re.compile(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)")
+_LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
+
+
+def _facts_in(why: str) -> list[StoredFact]:
+    if _FOR_OTHER_PLATFORMS.match(why):
+        return [StoredFact(what="does_not_apply", text=why, is_inferred=True)]
+    facts = []
+    for number, text in _REASON_OF_ROUND.findall(why):
+        needed_undo = "returned only after we undid" in text
+        facts.append(StoredFact(round=int(number), what="note", text=text, needed_undo=needed_undo, is_inferred=True))
+    return facts
+
+
+def says_lost(why: str) -> bool:
+    """Return whether a reason without facts says that writes are missing, and not that there are too many."""
+    return bool(_LOST.search(why))
+
+
+def entries_if_sound(file: Path) -> list[dict[str, Any]]:
+    """Return a file's entries as they are stored; none if it is missing or damaged."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=list[dict[str, Any]])
+    except (OSError, msgspec.DecodeError):
+        return []
+
+
+# `combine` copies entries as they are, so that an incomplete one fails the combined run as it failed its shard.
+
+
+def keys_in(file: Path) -> list[str]:
+    """Return each `experiment/promise` in a file, or none without it; FileError if it is damaged."""
+    return [f"{entry.get('experiment')}/{entry['promise']}" for entry in _entries(file)]
+
+
+def concatenate(files: Iterable[Path], into: Path) -> None:
+    """Write the entries of several files into one."""
+    text_files.write_text(into, json.dumps([entry for file in files for entry in _entries(file)], indent=1) + "\n")
+
+
+def merge_tests(files: Iterable[Path], into: Path) -> None:
+    """Write each conformance test of several files once, with its worst verdict."""
+    worst: dict[str, dict[str, Any]] = {}
+    for entry in (entry for file in files for entry in _entries(file)):
+        both = worst.get(entry["promise"], entry), entry
+        worst[entry["promise"]] = min(both, key=lambda each: ORDER.index(_word(each)))
+    text_files.write_text(into, json.dumps([*worst.values()], indent=1) + "\n")
+
+
+def _entries(file: Path) -> list[dict[str, Any]]:
+    entries = text_files.read_json(file) if file.exists() else []
+    if not isinstance(entries, list) or not all(isinstance(each, dict) and "promise" in each for each in entries):
+        raise text_files.FileError(f"{file} is not a list of verdicts: restore it")
+    return entries

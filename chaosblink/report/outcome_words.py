@@ -1,0 +1,166 @@
+"""Words a run's outcome: the sentence beside its verdict, and the notes on what was let pass and why."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.deciding.ceilings import Compared, Excess, counts_clients, is_duration
+from chaosblink.judgement.deciding.known import Match, entries_about
+from chaosblink.judgement.deciding.outcome import JUDGED, Grounds, Outcome
+from chaosblink.judgement.deciding.outcome_rules import Consequence
+from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, PASS, TESTS, UNKNOWN, Verdict
+from chaosblink.recording.waivers import Waiver
+from chaosblink.report.wording import WORDS, amount, counted, counts
+
+_EXCUSES = {
+    Consequence.LATE_TIME_ACCEPTED: "--slow-machine ignores it",
+    Consequence.PASSED_AGAIN: "--confirm ran it again, and the second run passed",
+    Consequence.EXCUSED_WITH_ITS_PROMISE: "Its promise is excused",
+}
+
+
+def headline_sentence(outcome: Outcome) -> str:
+    """Return the sentence that follows the run's verdict, such as `38 of 40 promises kept, 2 broken`."""
+    grounds, decision = outcome.grounds, outcome.decision
+    text = tally(grounds.verdicts, grounds.left_out)
+    if decision.too_slow and decision.nothing_judged:
+        text = "the machine was too slow to judge anything"
+    elif decision.too_slow:
+        text += "; the machine was too slow for this platform"
+    elif decision.word == "INCONCLUSIVE" and grounds.known.above_ceiling:
+        text += ", and a time is above its ceiling"
+    if outcome.known:
+        text += f"; {counted(len(outcome.known), 'known failure')}"
+    if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in grounds.failures if each.id != JUDGED]:
+        text += f"; not met: {names(list(dict.fromkeys(unmet)))}"
+    return text
+
+
+def tally(verdicts: list[Verdict], left_out: Collection[str] = ()) -> str:
+    """Count the verdicts in words. The experiments in `left_out` are counted as faults, not by their promises."""
+    if all(each.verdict in (NOT_RUN, NOT_TIMED) for each in verdicts):
+        return "nothing was judged"
+    conformance = [each for each in verdicts if each.is_conformance]
+    failover = [each for each in verdicts if not each.is_conformance and each.component == TESTS]
+    promises = [each for each in verdicts if not each.is_conformance and each.component != TESTS]
+    parts = [_tally_promises(promises, left_out)] if promises else []
+    parts += [_tally_tests(conformance, "conformance tests")] if conformance else []
+    parts += [_tally_tests(failover, "failover tests")] if failover else []
+    return "; ".join(parts)
+
+
+def _tally_tests(tests: list[Verdict], noun: str) -> str:
+    by_word, words = Counter(each.verdict for each in tests), WORDS | {FAIL: "failed"}
+    others = [f"{count} {words.get(word, word)}" for word, count in counts(tests) if word != PASS]
+    return ", ".join([f"{by_word[PASS]} of {len(tests) - by_word[NOT_RUN]} {noun} passed", *others])
+
+
+def _tally_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
+    by_word = Counter(each.verdict for each in verdicts)
+    others = [f"{by_word[word]} {WORDS[word]}" for word in NOT_KEPT if by_word[word]]
+    if by_word[NOT_RUN]:
+        untested = sum(each.verdict == NOT_RUN and each.experiment not in left_out for each in verdicts)
+        both = [counted(count, noun) for noun, count in (("fault", len(left_out)), ("promise", untested)) if count]
+        others.append(f"{' and '.join(both) if left_out else untested} not run")
+    return ", ".join([f"{by_word[PASS]} of {len(verdicts) - by_word[NOT_RUN]} promises kept", *others])
+
+
+def excuses(outcome: Outcome) -> dict[str, str]:
+    """Say for each `experiment/promise` that was let pass why it does not fail the run."""
+    known = waivers(outcome)
+    return {key: _as_known(known[key]) if key in known else _EXCUSES[why] for key, why in outcome.let_pass.items()}
+
+
+def waivers(outcome: Outcome) -> dict[str, Waiver]:
+    """Return the waiver that a signature gets for each known failure, by `experiment/promise`."""
+    return {key: _waiver(key, match) for key, match in outcome.known.items()}
+
+
+def _waiver(key: str, match: Match) -> Waiver:
+    ceiling = "" if match.entry.ceiling is None else amount(match.compared.limit, match.compared.unit)
+    return replace(match.entry.waivers[0], promise=key, ceiling=ceiling)
+
+
+def _as_known(waiver: Waiver) -> str:
+    ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
+    return f"Known until {waiver.until}{ceiling} ({waiver.reason})"
+
+
+def warnings(outcome: Outcome) -> list[str]:
+    """Return sentences on why the run may look better than it was."""
+    return [*_about_second_chances(outcome.grounds), *_about_weak_ceilings(outcome.grounds)]
+
+
+def notes(outcome: Outcome) -> list[str]:
+    """Return the warnings, then sentences on what was let pass, and on the entries of `--known` that can go."""
+    exceeded = outcome.grounds.known.above_ceiling
+    return [
+        *warnings(outcome),
+        *(f"Worse than the known failure: {key} {excess(match.compared)}." for key, match in exceeded.items()),
+        *_about_let_pass(outcome),
+        *_about_needless_entries(outcome.grounds),
+    ]
+
+
+def excess(compared: Compared) -> str:
+    """Say how a failure exceeds its ceiling; empty if it does not."""
+    worst, limit = amount(compared.worst, compared.unit), amount(compared.limit, compared.unit)
+    return {
+        None: "",
+        Excess.TOTAL_LOSS: "lost even the oldest writes, and no time covers that",
+        Excess.NO_FIGURE: "has a round that no figure describes, so no ceiling covers it",
+        Excess.WRONG_UNIT: f"counts {compared.unit}, but its ceiling is a time",
+        Excess.ABOVE: f"reached {worst}, and its ceiling is {limit}",
+    }[compared.excess]
+
+
+def _about_second_chances(grounds: Grounds) -> Iterator[str]:
+    """Say which other promises, other baseline or second try the outcome rests on."""
+    if grounds.other_promises:
+        yield f"Judged by other promises than the run's own: {grounds.other_promises}."
+    if grounds.overruled:
+        listed = names([f"{each.key} ({WORDS[each.verdict]})" for each in grounds.overruled])
+        yield f"The run's own promises were not all kept, and a signature needs waivers for these: {listed}."
+    yield from (f"An earlier comparison with a baseline failed. {why}" for why in grounds.circumstances.was_worse)
+    if grounds.failed_first_run:
+        yield f"This is a second try, after the run {grounds.failed_first_run} failed."
+
+
+def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
+    """Name the entries of `--known` that would let a failure get worse unnoticed."""
+    unlimited, slow = [], []
+    for verdict in (each for each in grounds.verdicts if each.unit and each.verdict not in (UNKNOWN, NOT_RUN)):
+        ceilings, harm = [entry.ceiling for entry in entries_about(verdict, grounds.entries)], verdict.measured.harm
+        if None in ceilings:
+            unlimited.append(verdict.key)
+        if counts_clients(verdict) and harm and harm.ms and any(each and not is_duration(each) for each in ceilings):
+            slow.append(verdict.key)
+    if unlimited:
+        yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(unlimited)}."
+    if slow:
+        yield f"Warning: a count of clients passes however slow they get. Use a time as the ceiling of {names(slow)}."
+
+
+def _about_let_pass(outcome: Outcome) -> Iterator[str]:
+    excused = excuses(outcome)
+    for why in dict.fromkeys(excused.values()):
+        yield f"{why}, so this does not fail the run: {', '.join(key for key in excused if excused[key] == why)}."
+    if excused and (failing := outcome.failing_promises):
+        yield f"The run still fails because of {names([each.key.lstrip('/') for each in failing])}."
+
+
+def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
+    """Name the entries of `--known` whose promise was kept, and those whose promise the run does not have."""
+    verdicts = [*grounds.verdicts, *grounds.overruled]
+    words_by_entry = {
+        waiver.promise: {each.verdict for each in verdicts if waiver.covers(each.key)}
+        for entry in grounds.circumstances.known
+        for waiver in entry.waivers
+    }
+    if kept := [name for name, words in words_by_entry.items() if words - {NOT_RUN} == {PASS}]:
+        yield f"Listed as known, but kept in this run: {', '.join(kept)}. Remove what is no longer needed."
+    if absent := [name for name, words in words_by_entry.items() if not words]:
+        yield f"Listed as known, but not part of this run: {names(absent)}."

@@ -1,0 +1,48 @@
+"""Fills the Jinja templates in `templates/`, and writes the result as a page that needs no other file."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import jinja2
+from markupsafe import Markup
+
+from chaosblink.report import conditions, served
+from chaosblink.report.diagnosis.broken import alike, reasons
+from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, amount, anchor, unbroken
+from chaosblink.system import text_files
+
+TEMPLATES = Path(__file__).with_name("templates")
+STYLES = "report.css"
+"""Also a file beside the page: Jenkins serves pages with a policy that forbids inline styles."""
+
+
+def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:
+    """Write a self-contained index.html, and the same styles beside it; return the page."""
+    page = run / "index.html"
+    text = rendered(template, **values).encode(errors="replace").decode()  # a file's name need not be UTF-8
+    text_files.write_text(page, text)
+    text_files.write_text(run / STYLES, _styles())
+    return page
+
+
+def rendered(template: str | Path, **values: Any) -> str:
+    """Fill a template of the report, or one at an absolute path; jinja2.UndefinedError if one is missing."""
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader([TEMPLATES, (TEMPLATES / template).parent]),
+        autoescape=True,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        undefined=jinja2.StrictUndefined,
+    )
+    environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
+    environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
+    environment.globals |= {"reasons": reasons, "alike": alike, "service_columns": served.COLUMNS.values()}
+    return environment.get_template(Path(template).name).render(css=Markup(_styles()), **values)
+
+
+def _styles() -> str:
+    """Return the styles and, because a tag's `style` counts as inline, a class for each place on a scale."""
+    places = "".join(f".at-{percent} {{ left: {percent}%; }}\n" for percent in range(101))
+    return (TEMPLATES / STYLES).read_text(encoding="utf-8") + places

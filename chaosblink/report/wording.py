@@ -1,0 +1,80 @@
+"""The words, symbols and number formats that all parts of the report share."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable
+from functools import cache
+from typing import Any
+
+from chaosblink.components import KNOWN, Server
+from chaosblink.instances import PlatformError
+from chaosblink.judgement import kinds
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
+from chaosblink.system import yaml_files
+from chaosblink.system.locations import EXPERIMENTS
+
+View = dict[str, Any]
+"""The values that a template gets."""
+
+SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~"}
+WORDS = {FAIL: "broken", UNKNOWN: "could not be judged", PASS: "kept", NOT_RUN: "not run", NOT_TIMED: "not timed here"}
+WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
+"""For each verdict on a whole run, the verdict on a promise whose symbol and colour it takes."""
+NO_FIGURE = "\u2013"
+_NOT_APPLICABLE = "not for this platform"
+
+
+@cache
+def title(experiment: str) -> str:
+    """Return the title from an experiment's file or, without such a file, the experiment's name."""
+    file = kinds.files_in(EXPERIMENTS).get(experiment)
+    return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
+
+
+def class_of(component: str) -> type[Server]:
+    """Return a component's class; the base of all, with its defaults, if it is not installed where the run is read."""
+    try:
+        return KNOWN[component]
+    except (KeyError, PlatformError):
+        return Server
+
+
+def sentence(verdict: Verdict) -> str:
+    """Return a verdict's promise as a sentence, or else its id."""
+    return verdict.sentence or verdict.promise or "a promise without a name"
+
+
+def counts(verdicts: Iterable[Verdict]) -> list[tuple[str, int]]:
+    """Count the verdicts of each word, most important first; words without any are left out."""
+    words = Counter(_NOT_APPLICABLE if each.is_for_other_platforms else each.verdict for each in verdicts)
+    return [(word, words[word]) for word in (*ORDER, _NOT_APPLICABLE) if words[word]]
+
+
+def counted(count: float, noun: str) -> str:
+    """Return `1 round` or `3 rounds`."""
+    return f"1 {noun}" if count == 1 else f"{count:,.0f} {noun}s"
+
+
+def in_rounds(count: int, rounds: int) -> str:
+    """Return `in 2 of 3 rounds`, or `in the only round`."""
+    return f"in {count} of {rounds} rounds" if rounds > 1 else "in the only round"
+
+
+def amount(value: Any, unit: str = "") -> str:
+    """Write a number with its unit, `12,000 ms`; a missing one as a dash, so that it is seen."""
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return NO_FIGURE if value in (None, "") else str(value)
+    digits = 0 if abs(value) >= 100 or float(value).is_integer() else 1 if abs(value) >= 10 else 2
+    return f"{value:,.{digits}f} {unit}".rstrip()
+
+
+def unbroken(text: str) -> str:
+    """Keep each time and each `3 of 400` on one line."""
+    return re.sub(r"(?<=\d) (s\b|of (?=\d))", lambda match: match[0].replace(" ", "\u00a0"), text)
+
+
+def anchor(experiment: str, promise: str = "") -> str:
+    """Return the id of an experiment's section or of a promise's row, safe in HTML and in a URL."""
+    return re.sub(r"[^A-Za-z0-9_-]+", "-", f"promise-{experiment}-{promise}" if promise else f"experiment-{experiment}")
