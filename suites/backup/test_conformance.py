@@ -20,8 +20,8 @@ def backup(target: Target) -> Backup:
 
 def test_no_commit_waits_for_the_backups_standby(target: Target, backup: Backup) -> None:
     with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
-        told = dict(asked.execute("SELECT application_name, sync_state FROM pg_stat_replication").fetchall())
-    assert {told.get(each.name) for each in backup.instances()} == {"async"}
+        sync_states = dict(asked.execute("SELECT application_name, sync_state FROM pg_stat_replication").fetchall())
+    assert {sync_states.get(each.name) for each in backup.instances()} == {"async"}
 
 
 @pytest.mark.only_on("local", "in a cluster the drill runs in the backup's pod")
@@ -41,6 +41,6 @@ def test_the_repository_is_nobody_elses_and_encrypted(target: Target, backup: Ba
     assert {file.name.partition(".")[0] for file in copies} >= {"vault", "redis-1"}
     assert {file.read_bytes()[:8] for file in copies} == {b"Salted__"}  # the header of files encrypted by openssl
     assert {file.stat().st_mode & 0o077 for file in files} == {0}
-    told = [file.read_bytes() for file in repository.rglob("*.info")]
-    assert told
-    assert not [text for text in told if b"db-version" in text]
+    contents = [file.read_bytes() for file in repository.rglob("*.info")]
+    assert contents
+    assert not [text for text in contents if b"db-version" in text]

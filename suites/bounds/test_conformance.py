@@ -19,9 +19,9 @@ BOUND_BY_IT = ("replica", "volume", "fileservice", "videoapp")
 def promised_ms(component: str, kind: str) -> float:
     """Return the limit for the configured outage: its own promise, otherwise the shortest promised outage."""
     known = [promise.on(kind) for promise in promises.load()]
-    mine = [promise for promise in known if promise.component == component and promise.unit == "ms"]
-    about = [promise for promise in mine if promise.checker == "configured"]
-    bounds = [p.bound for p in about or mine if p.checker in ("configured", "outage") and p.bound is not None]
+    its_promises = [promise for promise in known if promise.component == component and promise.unit == "ms"]
+    about = [promise for promise in its_promises if promise.checker == "configured"]
+    bounds = [p.bound for p in about or its_promises if p.checker in ("configured", "outage") and p.bound is not None]
     assert bounds, f"no promise bounds the outage of {component}"
     return min(bounds)
 

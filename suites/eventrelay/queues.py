@@ -1,4 +1,7 @@
-"""Reads the queues from Redis by the owner's names, independently of the relay's code, and can pause consumers."""
+"""Reads the queues from Redis by the owner's names, independently of the relay's code, and can pause consumers.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 

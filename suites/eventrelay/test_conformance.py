@@ -99,7 +99,7 @@ _STORIES: dict[str, story.Story] = {}
 
 
 @pytest.fixture
-def told(target: Target, request: pytest.FixtureRequest) -> story.Story:
+def history(target: Target, request: pytest.FixtureRequest) -> story.Story:
     """Return one user's story, which tests share because its events wait a second; `--confirm` retries on a new one."""
     if target.name not in _STORIES or getattr(request.node, "execution_count", 1) > 1:
         _STORIES[target.name] = story.lived(target)
@@ -133,8 +133,8 @@ def test_a_consumer_works_and_has_every_list(target: Target) -> None:
 
 def test_every_instance_is_healthy_and_in_no_trouble(target: Target) -> None:
     for instance, _ in asked(target).values():
-        said = json.loads(page(target, instance, "/status"))
-        assert (said["healthy"], said["trouble"]) == (True, ""), f"{instance.name}: {said}"
+        reported = json.loads(page(target, instance, "/status"))
+        assert (reported["healthy"], reported["trouble"]) == (True, ""), f"{instance.name}: {reported}"
         assert page(target, instance, "/healthz") == "ok", instance.name
 
 
@@ -173,38 +173,40 @@ def test_no_element_was_put_aside_as_unreadable(target: Target) -> None:
 
 @one_story
 @pytest.mark.parametrize("kind", TOLD)
-def test_an_event_made_through_the_api_arrives_once_in_the_queue_of_its_class(told: story.Story, kind: str) -> None:
+def test_an_event_made_through_the_api_arrives_once_in_the_queue_of_its_class(history: story.Story, kind: str) -> None:
     queue, name = TOLD[kind]
-    written = [event.id for event in told.written if event.type == kind]
+    written = [event.id for event in history.written if event.type == kind]
     assert written, f"the user's actions wrote no event {kind}"
-    arrived = [(row.id, row.queue, row.name) for row in told.delivered if row.id in written]
+    arrived = [(row.id, row.queue, row.name) for row in history.delivered if row.id in written]
     # the login and its session are two sessions, of which one is ended
     assert sorted(arrived) == sorted((identity, queue, name) for identity in written)
 
 
 @one_story
-def test_every_event_of_a_login_arrives_once_and_in_its_order(told: story.Story) -> None:
+def test_every_event_of_a_login_arrives_once_and_in_its_order(history: story.Story) -> None:
     """At least ten events of several transactions; each list must have the store's order."""
-    assert len(told.written) >= 10, told.written
-    sent_to = {row.id: row.queue for row in told.delivered}
-    expected = {queue: [e.id for e in told.written if sent_to.get(e.id) == queue] for queue in QUEUES}
-    assert {queue: [r.id for r in told.delivered if r.queue == queue] for queue in QUEUES} == expected
-    assert {event.type for event in told.written if event.id not in sent_to} == set(), "not delivered"
+    assert len(history.written) >= 10, history.written
+    sent_to = {row.id: row.queue for row in history.delivered}
+    expected = {queue: [e.id for e in history.written if sent_to.get(e.id) == queue] for queue in QUEUES}
+    assert {queue: [r.id for r in history.delivered if r.queue == queue] for queue in QUEUES} == expected
+    assert {event.type for event in history.written if event.id not in sent_to} == set(), "not delivered"
 
 
 @one_story
-def test_no_event_had_to_be_removed_as_a_duplicate(told: story.Story) -> None:
+def test_no_event_had_to_be_removed_as_a_duplicate(history: story.Story) -> None:
     """Without a fault nothing is sent twice: the inbox has each id exactly once."""
-    assert told.delivered
-    assert {row.id: row.arrivals for row in told.delivered if row.arrivals != 1} == {}
+    assert history.delivered
+    assert {row.id: row.arrivals for row in history.delivered if row.arrivals != 1} == {}
 
 
 @one_story
-def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_the_low_queue(told: story.Story) -> None:
-    types = {event.id: event.type for event in told.written}
-    owners = Counter(row.name for row in told.delivered if row.name in OWNERS)
+def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_the_low_queue(
+    history: story.Story,
+) -> None:
+    types = {event.id: event.type for event in history.written}
+    owners = Counter(row.name for row in history.delivered if row.name in OWNERS)
     assert owners == {"user.created": 1, "auth.login": 1, "auth.failed": 1, "auth.logout": 1}
-    for row in told.delivered:
+    for row in history.delivered:
         expected = (OWNERS[row.name], row.name) if row.name in OWNERS else ("low", types[row.id])
         assert (row.queue, row.name) == expected, types[row.id]
 
@@ -213,33 +215,33 @@ def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_th
 def test_events_arrive_within_the_bound(target: Target, record_property: Callable[[str, object], None]) -> None:
     """Measured by the database's clock, from the event's write to the consumer's commit."""
     with watched_machine() as machine:
-        told = story.lived(target)
-    assert {event.id for event in told.written} == {row.id for row in told.delivered}, "some never arrived"
-    bound, slowest = Eventrelay(target).bound(), float(max(row.late_s for row in told.delivered)) * 1000
+        history = story.lived(target)
+    assert {event.id for event in history.written} == {row.id for row in history.delivered}, "some never arrived"
+    bound, slowest = Eventrelay(target).bound(), float(max(row.late_s for row in history.delivered)) * 1000
     for name, value in {"measured": round(slowest, 1), "bound": bound.ms, "unit": "ms"}.items():
         record_property(name, value)
     assert slowest > 0
     offset = time.monotonic_ns() - time.time_ns()
-    written = {event.id: int(event.position * 10**9) + offset for event in told.written}
-    waits = [(written[row.id], written[row.id] + int(row.late_s * 10**9)) for row in told.delivered]
+    written = {event.id: int(event.position * 10**9) + offset for event in history.written}
+    waits = [(written[row.id], written[row.id] + int(row.late_s * 10**9)) for row in history.delivered]
     require_in_time(waits, bound.ms, machine)
 
 
 @one_story
-def test_the_cursor_has_reached_the_last_event_that_was_delivered(target: Target, told: story.Story) -> None:
+def test_the_cursor_has_reached_the_last_event_that_was_delivered(target: Target, history: story.Story) -> None:
     with queues(target) as lists, story.database(target, "zitadel") as store:
         timeline, position, _ = str(lists.client.get(CURSOR)).split("/")
         row = store.execute(TIMELINE).fetchone()
-    arrived = {row.id for row in told.delivered}
-    assert Decimal(position) >= max(event.position for event in told.written if event.id in arrived)
+    arrived = {row.id for row in history.delivered}
+    assert Decimal(position) >= max(event.position for event in history.written if event.id in arrived)
     assert row is not None
     assert int(timeline) == row[0], "the cursor and the primary have different timelines"
 
 
 def test_who_is_active_is_told_in_the_metrics(target: Target) -> None:
     roles = relays(target)
-    told = {name: number(target, asked(target)[name][0], "eventrelay_active") for name in roles}
-    assert told == {name: float(role == "active") for name, role in roles.items()}
+    gauges = {name: number(target, asked(target)[name][0], "eventrelay_active") for name in roles}
+    assert gauges == {name: float(role == "active") for name, role in roles.items()}
     for name in (name for name, role in roles.items() if role == "standby"):
         assert number(target, asked(target)[name][0], "eventrelay_lag_seconds") == 0, f"{name} sends nothing"
 
@@ -335,9 +337,9 @@ def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwar
             return until(lag, SEEN_WITHIN_S, "the lag is reported", every=0.05)
 
         # A batch may leave between two looks.
-        told, now = until(lag_of_new_events, 2 * SEEN_WITHIN_S, "a batch is seen waiting"), time.monotonic_ns()
+        seen_lag, now = until(lag_of_new_events, 2 * SEEN_WITHIN_S, "a batch is seen waiting"), time.monotonic_ns()
     until(lambda: lag() == 0, SEEN_WITHIN_S, "the lag is gone")
-    require_in_time([(now - int(told * 1e9), now)], bound.ms, machine)
+    require_in_time([(now - int(seen_lag * 1e9), now)], bound.ms, machine)
 
 
 @pytest.mark.disturbs

@@ -1,4 +1,7 @@
-"""Contradictions between the owner's document and databases or ZITADEL: docs/findings.md 9, 10, 14, 15, 17, 18, 20."""
+"""Contradictions between the owner's document and databases or ZITADEL: docs/findings.md 9, 10, 14, 15, 17, 18, 20.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Contradictions within the owner's document about Kubernetes: docs/findings.md 11 and 13."""
+"""Contradictions within the owner's document about Kubernetes: docs/findings.md 11 and 13.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +27,9 @@ REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
 @pytest.mark.parametrize("component", REPLICATED)
 def test_11_a_disruption_budget_protects(target: Target, component: str) -> None:
     budgets = cluster.listed(target, "apis/policy/v1:poddisruptionbudgets")
-    mine = [one for one in budgets if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component]
-    assert sum(one["status"]["expectedPods"] for one in mine) == len(target.instances(component))
-    for one in mine:  # Redis has one per set
+    its_budgets = [one for one in budgets if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component]
+    assert sum(one["status"]["expectedPods"] for one in its_budgets) == len(target.instances(component))
+    for one in its_budgets:  # Redis has one per set
         assert one["status"]["disruptionsAllowed"] == 1, f"{one['metadata']['name']}: {one['status']}"
 
 

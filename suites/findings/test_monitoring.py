@@ -1,4 +1,7 @@
-"""Contradictions between the owner's alerts and the metrics of servers and exporters: docs/findings.md 5, 6, 7, 19."""
+"""Contradictions between the owner's alerts and the metrics of servers and exporters: docs/findings.md 5, 6, 7, 19.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 
@@ -208,13 +211,13 @@ def test_19_an_unsealed_server_also_says_it_is_sealed(unsealed: ScratchVault) ->
     page = unsealed.metrics()
     assert unsealed.ask("GET", "sys/seal-status").json()["sealed"] is False
     assert [one.labels.get("cluster") for one in fires(page, "vault_core_unsealed")] == [""]
-    told = [one.value for one in samples(page, "vault_core_unsealed") if one.labels.get("cluster")]
-    assert told == [1.0]
+    values = [one.value for one in samples(page, "vault_core_unsealed") if one.labels.get("cluster")]
+    assert values == [1.0]
 
 
 def test_19_on_the_platform_only_one_series_a_server_counts(target: Target, prometheus: Prometheus) -> None:
-    told = {series["metric"]["instance"]: series["value"][1] for series in prometheus.query("vault_unsealed")}
-    assert told == {instance.name: "1" for instance in target.instances("vault")}
+    values = {series["metric"]["instance"]: series["value"][1] for series in prometheus.query("vault_unsealed")}
+    assert values == {instance.name: "1" for instance in target.instances("vault")}
 
 
 @scratch_servers

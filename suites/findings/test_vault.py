@@ -1,4 +1,7 @@
-"""Contradictions between the owner's document and Vault, shown on real servers: docs/findings.md 1 to 4, 8, 12, 16."""
+"""Contradictions between the owner's document and Vault, shown on real servers: docs/findings.md 1 to 4, 8, 12, 16.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 
@@ -163,9 +166,9 @@ def joined(server: ScratchVault) -> bool:
 def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
     for instance in deployed(target, "vault"):
         configuration = inside(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
-        told = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
-        assert len(told) == len(target.instances("vault")) - 1, f"{instance.name} knows {told}"
-        assert len(set(told)) == len(told), f"{instance.name} knows {told}"
+        addresses = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
+        assert len(addresses) == len(target.instances("vault")) - 1, f"{instance.name} knows {addresses}"
+        assert len(set(addresses)) == len(addresses), f"{instance.name} knows {addresses}"
 
 
 @pytest.mark.parametrize("written", ["vault-${POD_NAME}", "vault-vault-0"])

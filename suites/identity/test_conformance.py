@@ -52,12 +52,12 @@ def test_every_node_is_reached_through_the_edge(issuer: Issuer, shared_platform:
 def test_every_node_publishes_the_same_keys_and_description(shared_platform: Target) -> None:
     identity = components.of(shared_platform, "identity")
     for path in ("/oauth/v2/keys", "/.well-known/openid-configuration"):
-        said = []
+        answers = []
         for instance in identity.instances():
             with identity.client(instance) as client:
-                said.append(client.get(path).raise_for_status().json())
-        assert len(said) >= 2
-        assert all(each == said[0] for each in said)
+                answers.append(client.get(path).raise_for_status().json())
+        assert len(answers) >= 2
+        assert all(each == answers[0] for each in answers)
 
 
 def test_metrics_carry_the_owners_names(issuer: Issuer, person: Person, shared_platform: Target) -> None:

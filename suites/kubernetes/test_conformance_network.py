@@ -41,13 +41,13 @@ def test_every_namespace_denies_by_default(target: Target) -> None:
 
 @pytest.mark.parametrize("component", PORTS)
 def test_a_policy_of_its_own_says_who_reaches(target: Target, component: str) -> None:
-    mine = [
+    its_policies = [
         one
         for one in cluster.listed(target, POLICIES)
         if one["spec"]["podSelector"].get("matchLabels", {}).get(COMPONENT) == component
     ]
-    assert len(mine) == 1, [one["metadata"]["name"] for one in mine]
-    for rule in mine[0]["spec"]["ingress"]:
+    assert len(its_policies) == 1, [one["metadata"]["name"] for one in its_policies]
+    for rule in its_policies[0]["spec"]["ingress"]:
         ports = {port["port"] for port in rule["ports"]}
         public = OPEN_TO_ALL.get(component, set())
         assert rule.get("from") or ports <= public, f"all clients can reach {component} at {ports}"

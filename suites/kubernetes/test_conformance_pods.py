@@ -124,8 +124,8 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
         answer = client.get("/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE}=true"}).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
     assert suites
-    there = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
-    assert [cluster.full_name(pod) for pod in there if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
+    intruders = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
+    assert [cluster.full_name(pod) for pod in intruders if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
 
 
 def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:

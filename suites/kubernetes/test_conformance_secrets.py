@@ -103,9 +103,9 @@ def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None
     assert pods
     for pod in pods:
         place = (pod["metadata"]["namespace"], pod["metadata"]["name"], "injector")
-        told = output_of(cluster.as_release(target).api, place, ["cat", "/proc/1/environ"])
-        assert "AGENT_INJECT_VAULT_ADDR=" in told
-        assert exposure.named_in(told.encode(), secrets) == [], cluster.full_name(pod)
+        environment = output_of(cluster.as_release(target).api, place, ["cat", "/proc/1/environ"])
+        assert "AGENT_INJECT_VAULT_ADDR=" in environment
+        assert exposure.named_in(environment.encode(), secrets) == [], cluster.full_name(pod)
 
 
 def logged_in(target: Target, role: str, account: str) -> tuple[int, dict[str, Any]]:

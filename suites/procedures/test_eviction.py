@@ -101,19 +101,21 @@ def uids(target: Target) -> set[str]:
 def replaced(target: Target, pods: Fellows) -> bool:
     """Return whether the pod was replaced and the budget counts all pods as healthy."""
     metadata = pods.budget["metadata"]
-    told = next(
+    budget = next(
         one
         for one in cluster.listed(target, BUDGETS, (metadata["namespace"],))
         if one["metadata"]["name"] == metadata["name"]
     )
-    return pods.first["metadata"]["uid"] not in uids(target) and told["status"]["disruptionsAllowed"] >= 1
+    return pods.first["metadata"]["uid"] not in uids(target) and budget["status"]["disruptionsAllowed"] >= 1
 
 
 def addresses(target: Target, served: Served) -> set[str]:
     """Return a Service's ready endpoints."""
     slices = cluster.listed(target, "apis/discovery.k8s.io/v1:endpointslices", (served.namespace,))
-    mine = [one for one in slices if one["metadata"]["labels"].get("kubernetes.io/service-name") == served.service]
-    ready = [end for one in mine for end in one.get("endpoints") or [] if end["conditions"].get("ready")]
+    its_slices = [
+        one for one in slices if one["metadata"]["labels"].get("kubernetes.io/service-name") == served.service
+    ]
+    ready = [end for one in its_slices for end in one.get("endpoints") or [] if end["conditions"].get("ready")]
     return {address for end in ready for address in end["addresses"]}
 
 

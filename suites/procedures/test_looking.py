@@ -1,4 +1,7 @@
-"""Troubleshooting: the commands of the owner's document, as written there."""
+"""Troubleshooting: the commands of the owner's document, as written there.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,15 @@ PART_OF = "app.kubernetes.io/part-of=blinkchamber-platform"
 
 
 def test_vault_status_says_that_it_is_unsealed(kubectl: Kubectl) -> None:
-    said = kubectl("exec", "-n", "blinkchamber", "vault-0", "--", "vault", "status")
-    told = {line.split()[0]: line.split()[-1] for line in said.splitlines() if len(line.split()) == 2}
-    assert told["Sealed"] == "false"
-    assert told["Initialized"] == "true"
+    output = kubectl("exec", "-n", "blinkchamber", "vault-0", "--", "vault", "status")
+    fields = {line.split()[0]: line.split()[-1] for line in output.splitlines() if len(line.split()) == 2}
+    assert fields["Sealed"] == "false"
+    assert fields["Initialized"] == "true"
 
 
 def test_get_pods_by_the_platforms_label_shows_every_instance(target: Target, kubectl: Kubectl) -> None:
-    said = kubectl("get", "pods", "-A", "-l", PART_OF)
-    shown = {line.split()[1] for line in said.splitlines()[1:]}
+    output = kubectl("get", "pods", "-A", "-l", PART_OF)
+    shown = {line.split()[1] for line in output.splitlines()[1:]}
     assert {instance.name for instance in target.instances()} - shown == set()
 
 
@@ -56,8 +59,8 @@ def test_the_sentinels_name_every_master(target: Target, kubectl: Kubectl) -> No
     command = ["redis-cli", "-p", "26379", "sentinel", "masters"]
     if sentinels_have_password(target.settings):
         command = ["/files/ask-sentinel.sh", "5", "localhost", "sentinel masters"]
-    said = kubectl("exec", "-n", "database", "redis-sentinel-0", "--", *command).split()
-    named = {said[place + 1] for place, word in enumerate(said[:-1]) if word == "name"}
+    words = kubectl("exec", "-n", "database", "redis-sentinel-0", "--", *command).split()
+    named = {words[place + 1] for place, word in enumerate(words[:-1]) if word == "name"}
     assert named == {f"set-{number + 1}" for number in {i.ordinal for i in target.instances("redis")}}
 
 

@@ -104,13 +104,13 @@ def mode(kubectl: Kubectl, where: Where) -> str:
     done = kubectl.tried("exec", "-n", *where, "--", "vault", "status", "-format=json")
     if not done.stdout:
         return ""
-    told = json.loads(done.stdout)
-    return "" if told["sealed"] else ("active" if told.get("is_self", True) and leads(told) else "standby")
+    answer = json.loads(done.stdout)
+    return "" if answer["sealed"] else ("active" if answer.get("is_self", True) and leads(answer) else "standby")
 
 
-def leads(told: dict[str, str]) -> bool:
+def leads(answer: dict[str, str]) -> bool:
     """Return whether a status names its own node as leader."""
-    return bool(told.get("leader_cluster_address"))
+    return bool(answer.get("leader_cluster_address"))
 
 
 def test_a_vault_that_does_not_set_itself_up_is_initialised_and_unsealed_by_hand(
@@ -131,7 +131,7 @@ def test_a_vault_that_does_not_set_itself_up_is_initialised_and_unsealed_by_hand
 
 def status(kubectl: Kubectl, where: Where) -> dict[str, object]:
     """Run `vault status`, whose exit code is 2 while the server is sealed."""
-    told: dict[str, object] = json.loads(
+    answer: dict[str, object] = json.loads(
         kubectl.tried("exec", "-n", *where, "--", "vault", "status", "-format=json").stdout
     )
-    return told
+    return answer

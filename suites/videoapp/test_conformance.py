@@ -66,10 +66,10 @@ def test_a_person_logs_in_uploads_a_film_and_plays_it(person: Person, name: str)
     title = "<b>Ärger & 'Spaß'</b>"
     upload(person, name, [source[:3000], source[3000:]], title)
     until(lambda: state(person, name) == "ready", READY_S, "the film is converted", every=0.3)
-    told = person.app.get(f"/api/films/{name}").json()
+    record = person.app.get(f"/api/films/{name}").json()
     played = person.app.get(f"/api/films/{name}/video")
-    assert (told["title"], told["finished"]) == (title, 1)
-    assert hashlib.sha256(played.content).hexdigest() == told["sha256"]
+    assert (record["title"], record["finished"]) == (title, 1)
+    assert hashlib.sha256(played.content).hexdigest() == record["sha256"]
     part = person.app.get(f"/api/films/{name}/video", headers={"Range": "bytes=100-199"})
     assert (part.status_code, part.content) == (206, played.content[100:200])
     described = played.content.rindex(b"avc1") + WIDTH
@@ -111,8 +111,8 @@ def test_what_is_sent_twice_is_there_once(person: Person, name: str) -> None:
         upload(person, name, chunks)
     until(lambda: state(person, name) == "ready", READY_S, "the film is converted", every=0.3)
     upload(person, name, chunks)
-    told = person.app.get(f"/api/films/{name}").json()
-    assert (told["state"], told["finished"], len(told["stored"])) == ("ready", 1, 2)
+    record = person.app.get(f"/api/films/{name}").json()
+    assert (record["state"], record["finished"], len(record["stored"])) == ("ready", 1, 2)
     other = person.app.put(f"/api/films/{name}/chunks/1", content=b"something else")
     assert other.status_code == 409
 

@@ -45,6 +45,6 @@ async def _use(target: Target, source: Path) -> None:
             await page.run(f"{line}.click()")
             await page.until("player.videoWidth === 160 && player.currentTime > 0.5")
         finally:
-            mine = f"films.filter((film) => film.title === {json.dumps(source.name)})"
-            remove = f"{mine}.map((film) => fetch(`/api/films/${{film.id}}`, {{method: 'DELETE'}}))"
+            uploaded = f"films.filter((film) => film.title === {json.dumps(source.name)})"
+            remove = f"{uploaded}.map((film) => fetch(`/api/films/${{film.id}}`, {{method: 'DELETE'}}))"
             await page.run(f"fetch('/api/films').then((told) => told.json()).then((films) => Promise.all({remove}))")

@@ -1,4 +1,7 @@
-"""Maps each ZITADEL event to its name in the platform owner's design, and that name to one of three Redis lists."""
+"""Maps each ZITADEL event to its name in the platform owner's design, and that name to one of three Redis lists.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 

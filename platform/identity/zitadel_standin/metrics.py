@@ -1,4 +1,7 @@
-"""A node's metrics for Prometheus, under the owner's names."""
+"""A node's metrics for Prometheus, under the owner's names.
+
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
+"""
 
 from __future__ import annotations
 

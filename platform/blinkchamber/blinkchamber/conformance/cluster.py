@@ -2,6 +2,7 @@
 
 Conformance tests read its objects through the API, also as other accounts. The tests of the owner's procedures run
 kubectl with the user's own rights, and record each command with its time.
+The owner runs the real platform, and docs/platform.md condenses the owner's architecture document.
 """
 
 from __future__ import annotations
