@@ -27,8 +27,8 @@ _open: set[Event] = set()
 @contextmanager
 def finished_first() -> Iterator[None]:
     """Delay the process's end for a login, because a session that was opened but not noted could not be ended."""
-    if _ending.is_set():
-        Event().wait()
+    while _ending.is_set():  # the process is about to exit, so no new login begins
+        gevent.sleep(LOOK_EVERY_S)
     _open.add(done := Event())
     try:
         yield

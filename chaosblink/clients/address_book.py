@@ -46,4 +46,4 @@ async def follow(book: str, update: Callable[[list[Instance]], None]) -> None:
         if changed != seen:
             seen = changed
             update(read_book(path))
-    await asyncio.Event().wait()
+    await asyncio.Future()  # until cancelled

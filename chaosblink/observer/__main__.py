@@ -82,7 +82,7 @@ async def _sample_cpu(spec: ObserverSpec, recorder: Recorder) -> None:
             for event in [*stolen.sample(), *([] if turn else await asyncio.to_thread(agents.sample))]:
                 recorder.event(event)
             await asyncio.sleep(1 / spec.cpu_hz)
-    await asyncio.Event().wait()
+    await asyncio.Future()  # until cancelled
 
 
 async def _write(recorder: Recorder) -> None:

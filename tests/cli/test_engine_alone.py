@@ -10,7 +10,7 @@ import pytest
 ALONE = """
 import json, sys
 from click.testing import CliRunner
-from chaosblink import plugins
+from chaosblink.system import plugins
 
 sys.modules["blinkchamber"] = None
 own = [each for each in plugins._entry_points() if each.value.startswith("chaosblink.")]

@@ -32,7 +32,7 @@ from chaosblink.waiting import Timeout, until
 CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")
 SECRET = "MxA9_k4vZs0-TqL2yWcE"
 HANGS = """
-import sys, threading
+import sys, time
 import click
 from chaosblink.cli.errors import CommandLine
 from chaosblink.cli.options import clear_errors
@@ -45,7 +45,7 @@ def main(): pass
 def wait():
     try:
         print("waits", flush=True)
-        threading.Event().wait()
+        time.sleep(3600)
     finally:
         print("cleans up", flush=True)
         open(sys.argv.pop(), "w").close()

@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 
 import pytest
 
@@ -25,7 +26,7 @@ def test_the_write_that_waits_at_the_end_is_recorded(tmp_path, monkeypatch):
         if answers:
             return answers.pop()
         hangs.set()
-        return threading.Event().wait()
+        return time.sleep(3600)
 
     async def stop_once_it_hangs(over):
         await asyncio.to_thread(hangs.wait, 30)

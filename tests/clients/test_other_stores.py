@@ -2,6 +2,7 @@
 
 import json
 import threading
+import time
 from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -93,7 +94,7 @@ def test_a_direct_writer_stays_with_a_frozen_leader_until_it_refuses(cluster):
     def fail_over(counts):
         until(lambda: len(old.puts) == 3, 20, "three writes wait", every=0.02)
         old.leads, new.leads = False, True
-        threading.Event().wait(2 * LAST_ANSWER_MS / 1000)  # longer than the path's deadline
+        time.sleep(2 * LAST_ANSWER_MS / 1000)  # longer than the path's deadline
         old.thawed.set()
         succeed(counts)
         assert (counts["unknown"], new.puts) == (0, [])

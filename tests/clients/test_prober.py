@@ -36,7 +36,7 @@ class FakePath:
         if self.error:
             raise self.error
         if self.takes is None:
-            await asyncio.Event().wait()
+            await asyncio.Future()  # until cancelled
         await asyncio.sleep(self.takes or 0)
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
@@ -73,7 +73,7 @@ def test_a_write_that_was_recorded_as_never_sent_is_not_sent_later(tmp_path: Pat
     class DeafPath(FakePath):
         async def operate(self, attempt: Attempt) -> None:
             with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.Event().wait()
+                await asyncio.Future()  # until cancelled
             attempt.sent = True
             stored.append(attempt.id)
 

@@ -29,7 +29,7 @@ class Lists(store.Store):
 
     async def operate(self, attempt):
         if self.server_name is None:
-            await asyncio.Event().wait()
+            await asyncio.Future()  # until cancelled
         self.held[self.server_name].append(attempt.id)
         self.written += 1
 

@@ -40,7 +40,7 @@ def test_in_a_cluster_the_observer_records_the_pace_and_stolen_time(monkeypatch:
     async def until_stolen() -> list[Event]:
         events: asyncio.Queue[Event] = asyncio.Queue()
         recorder = SimpleNamespace(event=events.put_nowait)
-        sampling = asyncio.gather(observer._pace(recorder), observer._sample(spec, recorder))
+        sampling = asyncio.gather(observer._sample_speed(recorder), observer._sample_cpu(spec, recorder))
         found = [await asyncio.wait_for(events.get(), 30)]
         while found[-1].kind == MACHINE:
             found.append(await asyncio.wait_for(events.get(), 30))

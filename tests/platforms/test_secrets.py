@@ -168,7 +168,7 @@ KILLED = """
 import os, sys
 from pathlib import Path
 from chaosblink.injection.injection import inject
-from chaosblink.platforms import platform_file
+from chaosblink.platforms.file import platform_file
 from chaosblink.runs.from_file import _held
 with _held(Path(sys.argv[1]), platform_file.read(Path(sys.argv[1])), {}) as target:
     assert Path(target.services()["sentinel"].files["password"]).exists()

@@ -76,14 +76,14 @@ AFTER_FAULTS = """
 import sys
 from pathlib import Path
 from types import SimpleNamespace
-from blinkchamber.conformance import _after_faults, job
+from blinkchamber.conformance import after_faults, job
 from blinkchamber.runs.suites import try_files
 
 files = [Path(sys.argv[1])]
 try_files(files, ["-n0"])  # as the failover tests do, in the same process
-job.suites, job.WORKERS, _after_faults.survey = lambda: files, 1, lambda *_: ([], {})
+job.suites, job.WORKERS, after_faults.survey = lambda: files, 1, lambda *_: ([], {})
 target = SimpleNamespace(name="x", kind="local", state=Path(), secret_file=lambda name: Path("secrets", name))
-_after_faults._run_suites(False, print, target, Path())
+after_faults._run_suites(False, print, target, Path())
 """
 
 

@@ -162,7 +162,7 @@ def test_a_session_that_cannot_be_ended_is_named_but_is_no_residue_of_the_fault(
     told = SimpleNamespace(folder=str(folder))
     monkeypatch.setattr(scratch, "remove", lambda *_: [])
     monkeypatch.setattr(scratch, "logins_of", lambda _: SimpleNamespace(end_remaining=lambda: ["1 session"]))
-    with scratch.removed(None, SimpleNamespace(told=told), lambda _: None) as written:
+    with scratch.removed(None, SimpleNamespace(spec=told), lambda _: None) as written:
         written.append(told)
     assert "1 session" in (tmp_path / scratch.LEFT_BEHIND).read_text()
     assert (folder / "round.json").read_text() == "{}"

@@ -7,8 +7,8 @@ from chaosblink.maintenance import mailbox
 RUN = """
 import signal, sys
 from pathlib import Path
-from chaosblink import environment
 from chaosblink.maintenance.command import Command
+from chaosblink.system import environment
 from chaosblink.waiting import until
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
