@@ -1,4 +1,9 @@
-"""What describes a platform, its instances and services, and the error for requests that the platform cannot fulfil."""
+"""The basic records of a platform, which every package uses, and the error that the user sees as one line.
+
+A component is a kind of server, such as a database. An `Instance` is one of its servers, and a `Lifetime` is one run of
+that server's main process. A `Service` says how clients reach a component, and with which account. The services of all
+components are the platform's description.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +25,8 @@ def one_line(error: BaseException) -> str:
 
 def refuse(lines: Iterable[str]) -> None:
     """Raise PlatformError with one line for each problem, if there is any."""
-    if found := list(dict.fromkeys(lines)):
-        raise PlatformError("\nchaosblink: ".join(found))
+    if problems := list(dict.fromkeys(lines)):
+        raise PlatformError("\nchaosblink: ".join(problems))
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +60,7 @@ FACTS = {
     "keeps_idle_connections": "the servers never close a connection because it is idle",
     "takes_prepared_statements": "no pooler on the way breaks prepared statements",
 }
-"""What the description of a store's service may state. Without a fact, the clients behave as careful guests."""
+"""What a store's service may state about its servers. Unless it does, the clients assume the opposite."""
 LIBRARIES, NO_LIBRARY = "libraries", "none"
 """The setting of a `Service` that lists the stock clients to be judged, and its value for an empty list."""
 LISTED = "listed"
@@ -108,37 +113,46 @@ def authority(address: str, port: int) -> str:
 
 def entrances(hosts: str, port: int = 0) -> list[tuple[str, int]]:
     """Return each host of `a,b:5433,::1,[::2]:5433` with its own port, or else with `port`."""
-    found = []
+    addresses = []
     for each in filter(None, hosts.split(",")):
-        host, _, own = each.rpartition(":")
-        found.append((host.strip("[]"), int(own)) if host.endswith("]") or each.count(":") == 1 else (each, port))
-    return found
+        host, _, own_port = each.rpartition(":")
+        addresses.append(
+            (host.strip("[]"), int(own_port)) if host.endswith("]") or each.count(":") == 1 else (each, port)
+        )
+    return addresses
 
 
-def joined(places: list[tuple[str, int]]) -> tuple[str, int]:
+def joined(addresses: list[tuple[str, int]]) -> tuple[str, int]:
     """Return the `address` and `port` of a service with these entrances. The port is the first one's."""
-    port = places[0][1]
-    return ",".join(host if own == port else authority(host, own) for host, own in places), port
+    port = addresses[0][1]
+    return ",".join(host if own_port == port else authority(host, own_port) for host, own_port in addresses), port
 
 
 def instance_at(instances: Iterable[Instance], host: str, port: int = 0) -> Instance | None:
     """Return the instance that `host` refers to (see `Instance.is_at`); the port tells apart those that share it."""
-    there = [instance for instance in instances if instance.is_at(host)]
-    if len({(each.component, each.port) for each in there}) > len({each.component for each in there}):
-        there = [one for one in there if one.port == port] or [one for one in there if port and one.own_port == port]
-    return next(iter(there), None)
+    candidates = [instance for instance in instances if instance.is_at(host)]
+    ports = {(each.component, each.port) for each in candidates}
+    if len(ports) > len({each.component for each in candidates}):  # servers of one component share the host
+        candidates = [one for one in candidates if one.port == port] or [
+            one for one in candidates if port and one.own_port == port
+        ]
+    return next(iter(candidates), None)
 
 
 def name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:
     """Return the name of `instance_at`, or the host itself if there is none."""
-    found = instance_at(instances, host, port)
-    return found.name if found else host
+    instance = instance_at(instances, host, port)
+    return instance.name if instance else host
 
 
 def reached_at(instances: Iterable[Instance], host: str, port: int) -> tuple[str, int]:
     """Return where this machine reaches a server that a peer has named, which differs if its port is published."""
-    found = instance_at(instances, host, port)
-    return (found.address, found.port) if found and port == found.own_port and host != found.address else (host, port)
+    instance = instance_at(instances, host, port)
+    return (
+        (instance.address, instance.port)
+        if instance and port == instance.own_port and host != instance.address
+        else (host, port)
+    )
 
 
 @dataclass(frozen=True, slots=True)

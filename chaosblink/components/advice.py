@@ -1,4 +1,8 @@
-"""What a product's errors and settings mean for the user. Each `Server` returns it from `advice`."""
+"""What a product's errors and settings mean for the user: the likely cause of a failure, and the next step.
+
+Each product's `Server` returns an `Advice`. The check before a run uses it to explain errors, and the report to explain
+a broken promise (a guarantee such as "no write is lost").
+"""
 
 from __future__ import annotations
 
@@ -73,9 +77,9 @@ class Advice:
     signs: Mapping[Cause, str] = field(default_factory=dict)
     """For each cause, a pattern of the words with which this product's servers name it."""
 
-    def causes_in(self, said: Collection[str]) -> frozenset[Cause]:
+    def causes_in(self, messages: Collection[str]) -> frozenset[Cause]:
         """Return the causes that these answers of servers name."""
-        return frozenset(cause for cause, sign in self.signs.items() if any(re.search(sign, each) for each in said))
+        return frozenset(cause for cause, sign in self.signs.items() if any(re.search(sign, each) for each in messages))
 
     def causes(self, failure: Failure) -> frozenset[Cause]:
         """Return a failure's causes. Callers of earlier releases give only its sentence."""

@@ -1,4 +1,9 @@
-"""Queries servers, either repeatedly over a kept connection (for the observer) or once."""
+"""Puts a question to one server, with a timeout.
+
+A `Question` makes a `Link`, which is a connection to that server. The observer keeps its links and calls
+`reply_or_error`. The other functions connect, ask once and close. `known` has the CA and the accounts that a question
+may need.
+"""
 
 from __future__ import annotations
 
@@ -19,37 +24,38 @@ class ServerClass(Protocol):
     def understood(self, reply: Any | None, instance: Instance, known: Known) -> Answer: ...
 
 
-async def reply_or_error(asked: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
+async def reply_or_error(link: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
     """Return the instance's reply and None, or None and the client library's error or a TimeoutError."""
-    question = asyncio.ensure_future(asked.reply())
+    pending = asyncio.ensure_future(link.reply())
     try:
-        done, _ = await asyncio.wait({question}, timeout=within_s)
+        done, _ = await asyncio.wait({pending}, timeout=within_s)
     except asyncio.CancelledError:
-        _give_up(asked, question)
+        _give_up(link, pending)
         raise
     if not done:
-        _give_up(asked, question)
+        _give_up(link, pending)
         return None, TimeoutError("timed out")
-    if (error := question.exception()) is not None:
-        await asked.close()
+    if (error := pending.exception()) is not None:
+        await link.close()
         return None, error
-    return question.result(), None
+    return pending.result(), None
 
 
-def _give_up(asked: Link, question: asyncio.Future[Any]) -> None:
-    if asked.abort:
-        asked.abort()
+def _give_up(link: Link, pending: asyncio.Future[Any]) -> None:
+    """End a query that is still pending."""
+    if link.abort:
+        link.abort()
     else:
-        question.cancel()
+        pending.cancel()
     # Read the late outcome, so that asyncio does not report it.
-    question.add_done_callback(lambda late: late.cancelled() or late.exception())
+    pending.add_done_callback(lambda late: late.cancelled() or late.exception())
 
 
-async def _once(asked: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
+async def _once(link: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
     try:
-        return await reply_or_error(asked, within_s)
+        return await reply_or_error(link, within_s)
     finally:
-        await asked.close()
+        await link.close()
 
 
 def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
@@ -65,6 +71,6 @@ def reply_or_raise(question: Question, instance: Instance, known: Known, within_
     return reply
 
 
-def answer(kind: ServerClass, instance: Instance, known: Known, within_s: float) -> Answer:
+def answer(server_class: ServerClass, instance: Instance, known: Known, within_s: float) -> Answer:
     """Return the instance's current role and views; the role is "" if it does not answer."""
-    return kind.understood(reply_once(kind.asks(known), instance, known, within_s), instance, known)
+    return server_class.understood(reply_once(server_class.asks(known), instance, known, within_s), instance, known)

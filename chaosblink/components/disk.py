@@ -1,4 +1,4 @@
-"""What the disk faults need to know about a product."""
+"""What the full-disk fault needs to know about a product. A `Server` names its subclass as `disk`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""What a platform file may say about a product, wherever its servers run. Each `Server` declares it as `entry`."""
+"""Declares a product's entry in a platform file, the YAML file in which users describe their servers.
+
+Each `Server` names a subclass of `Entry`. An entry has settings, which are plain text, and an account, whose values
+(password, token, CA) are read from variables, files or Secrets. Both end up in the `Service` that clients use.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ from typing import Any, ClassVar
 from chaosblink.instances import Service
 
 CA = "ca.crt"
+"""The name of the account's value that holds the CA's certificate."""
 Values = dict[str, str]
 """An entry's settings and the values of its account, by name."""
 
@@ -33,6 +38,7 @@ class Setting:
 
 USERNAME = Setting("a name", from_account=True)
 CONNECTION_BUDGET = "connection_budget"
+"""The setting that limits how many connections the run's clients open to a store."""
 CONNECTION_BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9][0-9]{2,4}")
 TLS = "tls"
 """The key that demands TLS and a certificate for the service's name, by default from one of the system's CAs."""
@@ -40,6 +46,7 @@ TLS_SETTING = Setting("true or false", "yes|no", in_cluster=False)
 CERTIFIED_NAMES = "certified_names"
 """The setting of a `Service` that lists the names of the service and its servers. A server's certificate needs one."""
 _ABOUT_SECURITY = re.compile(r"(?ia)(?=.*(ssl|tls|gss|channel|require|verif|cert))[\w.-]{1,40}")
+"""Matches the name of a URL's option that may concern encryption or authentication."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +134,11 @@ class Entry:
 
     @classmethod
     def values(cls, written: Mapping[str, str], found: Mapping[str, str], named: Mapping[str, str]) -> Values:
-        """Merge the file's settings, all that was `found` in the account's source, and what the file `named` there."""
+        """Return an entry's values, merged from three sources. A later source overrides an earlier one.
+
+        `found` is everything in the account's Secret or URL, `named` are the values whose source the file names one by
+        one, and `written` are the settings in the file itself.
+        """
         only_in_file = {name for name, setting in cls.settings.items() if not setting.from_account}
         account = {name: value for name, value in found.items() if name not in only_in_file}
         return {**account, **named, **{name: written[name] for name in cls.settings if written.get(name)}}

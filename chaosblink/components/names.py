@@ -53,17 +53,20 @@ def addresses(host: str) -> list[str]:
 
 def address(host: str) -> str:
     """Return the first of a host's `addresses`; OSError if it has none."""
-    if found := addresses(host):
-        return found[0]
+    if latest := addresses(host):
+        return latest[0]
     raise socket.gaierror(socket.EAI_NONAME, f"{host} has no address")
 
 
 def certified(service: Service, at: str, port: int, usual: str) -> str:
-    """Return the name that the certificate at an address must have. Each of a list's hosts has its own."""
-    places = service.entrances
-    if not service.has(LISTED) or usual != places[0][0]:
+    """Return the name that the certificate of the server at this address and port must have.
+
+    That is `usual`, unless the service lists several hosts: each of those has a certificate for its own name.
+    """
+    entrances = service.entrances
+    if not service.has(LISTED) or usual != entrances[0][0]:
         return usual
-    return next((host for host, own in places if own == port and at in (host, *addresses(host))), usual)
+    return next((host for host, own_port in entrances if own_port == port and at in (host, *addresses(host))), usual)
 
 
 def _follow(host: str) -> None:
@@ -75,9 +78,9 @@ def _follow(host: str) -> None:
 def _ask(host: str) -> None:
     """Store the resolver's answer. If it gives none, the last one stays: our resolver must not decide a verdict."""
     try:
-        found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        records = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as error:
         _answers[host] = [] if getattr(error, "errno", None) in NO_SUCH_NAME else _answers.get(host, [])
         return
-    family = min(each[0] for each in found)
-    _answers[host] = list(dict.fromkeys(str(each[4][0]) for each in found if each[0] == family))
+    family = min(each[0] for each in records)
+    _answers[host] = list(dict.fromkeys(str(each[4][0]) for each in records if each[0] == family))

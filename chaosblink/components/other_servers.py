@@ -1,4 +1,7 @@
-"""The components of a platform file that belong to no product: `servers.NAME`, and `servers` for all that it names."""
+"""The components for a platform file's `servers`: proxies, applications and others whose protocol is unknown.
+
+Each entry `servers.NAME` is a component of its own. The component `servers` stands for every server in the file.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,7 @@ class EveryServer(Server):
 
     def examine(self) -> Findings:
         names = list(self.target.parts or dict.fromkeys(each.component for each in self.instances()))
-        troubles = [found.why for name in names if not (found := self.neighbour(name).redundant()).ok]
+        troubles = [redundancy.why for name in names if not (redundancy := self.neighbour(name).redundant()).ok]
         return Findings(troubles, f"{len(self.instances())} in service")
 
     def waits(self) -> list[Wait]:

@@ -43,13 +43,16 @@ def serves(program: str, addresses: Collection[str], port: int) -> bool:
 
 
 def _listens(process: psutil.Process, places: Collection[Place]) -> bool:
-    """Go by the owner if the process is another user's, whose sockets are hidden. Root also runs tunnels."""
+    """Return whether a process listens at one of these addresses.
+
+    Another user's sockets are hidden, so the socket's owner decides then. Root does not count: it also runs tunnels.
+    """
     try:
         return any(x.status == psutil.CONN_LISTEN and tuple(x.laddr) in places for x in process.net_connections("tcp"))
     except psutil.AccessDenied:
         owners = {owner for place, owner in _listeners() if place in places}
-        is_its = 0 not in owners and owners == {process.uids().effective}
-        return is_its and Path(f"/proc/{process.pid}/net/tcp").samefile("/proc/net/tcp")
+        same_owner = 0 not in owners and owners == {process.uids().effective}
+        return same_owner and Path(f"/proc/{process.pid}/net/tcp").samefile("/proc/net/tcp")
 
 
 def _listeners() -> Iterator[tuple[Place, int]]:

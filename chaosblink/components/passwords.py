@@ -34,7 +34,8 @@ class _Account:
 
     @contextmanager
     def login(self, address: Address, refused: Callable[[str], Exception]) -> Iterator[None]:
-        with nullcontext() if address in self.accepted_at else self._alone():
+        """Surround one login. Logins at servers that have not yet accepted the password take turns."""
+        with nullcontext() if address in self.accepted_at else self._own_turn():
             if address in self.refusals:
                 raise refused(self.refusals[address])
             if self.refusals and address not in self.accepted_at:
@@ -48,7 +49,7 @@ class _Account:
             self.accepted_at.add(address)
 
     @contextmanager
-    def _alone(self) -> Iterator[None]:
+    def _own_turn(self) -> Iterator[None]:
         self.waiting_since[threading.get_ident()] = time.monotonic()
         with self.turn:
             self.waited_s = self.longest_wait_s()
@@ -60,6 +61,7 @@ class _Account:
 
 
 _accounts: dict[tuple[str, str], _Account] | None = None
+"""By user and password, within `tried_once`; None outside it."""
 
 
 @contextmanager

@@ -1,4 +1,8 @@
-"""The questions that query a server's state, and their answers. Nothing here opens a connection."""
+"""The questions that ask a server for its role, and the types of their answers. Nothing here opens a connection.
+
+A product's `Server` chooses a `Question`, and turns the raw reply into an `Answer`. A question's `link` returns the
+connection over which it is asked. The links are imported on demand, because aiohttp is slow to import.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The base of all components: their roles, their redundancy and their longest outage."""
+"""`Server`, the base class of every component: it asks the servers for their roles and checks their redundancy.
+
+A component is a kind of server, such as a database, and an instance is one of its servers. A subclass describes one
+product. At the least it sets `name`, `port` and a `question`, and turns the reply into an `Answer` in `read`. An object
+of the class belongs to a `Target`, the running platform. A store is a component to which the run's clients write.
+"""
 
 from __future__ import annotations
 
@@ -149,7 +154,7 @@ class Server:
 
     @classmethod
     def understood(cls, reply: Any | None, instance: Instance, known: Known) -> Answer:
-        """The same, but the role is "" for a missing or invalid reply."""
+        """Interpret the reply like `read`, but return the role "" if it is missing or invalid."""
         try:
             return Answer("") if reply is None else cls.read(reply, instance, known)
         except (LookupError, TypeError, ValueError):
@@ -235,7 +240,7 @@ class Server:
             return dict(zip(instances, pool.map(self.answer_or_own_role, instances), strict=True))
 
     def answer_or_own_role(self, instance: Instance) -> Answer:
-        """Respect a subclass that overrides `role` and has no question, as in the first release."""
+        """Return `answer`, or the result of `role` if a subclass overrides that instead of setting a question."""
         if type(self).role is Server.role:
             return self.answer(instance)
         role = self.role(instance)
@@ -251,8 +256,8 @@ class Server:
 
     def redundant(self) -> Redundancy:
         """Whether it can lose a server now."""
-        found = self.examine()
-        return Redundancy(not found.troubles, "; ".join(found.troubles) or found.summary)
+        findings = self.examine()
+        return Redundancy(not findings.troubles, "; ".join(findings.troubles) or findings.summary)
 
     def troubles(self) -> list[str]:
         """Return a line for each thing that keeps it from being redundant."""
@@ -279,6 +284,7 @@ class Server:
         return self.replication(led)
 
     def by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
+        """Return the instances by the number of their set, counted from 1. Without sets, all are in set 1."""
         if not self.has_sets or not instances:
             return {1: instances}
         return {one.ordinal + 1: [each for each in instances if each.ordinal == one.ordinal] for one in instances}
@@ -302,6 +308,8 @@ class Server:
         return ""
 
     def _left_behind(self, leader: Instance, followers: list[Instance]) -> list[Instance]:
+        """Return the followers that do not reach the leader's present position within CATCHES_UP_S."""
+
         def position(instance: Instance) -> Position | None:
             return self.position(partial(self.ask, instance), self.known)
 
@@ -341,9 +349,9 @@ class Server:
         """Whether it is redundant and its supervising processes work; true for a component that is not deployed."""
         if not self.instances():
             return Redundancy(True, "not deployed")
-        found = self.redundant()
-        hanging = self.hanging() if found.ok else []
-        return Redundancy(False, "; ".join(hanging)) if hanging else found
+        redundancy = self.redundant()
+        hanging = self.hanging() if redundancy.ok else []
+        return Redundancy(False, "; ".join(hanging)) if hanging else redundancy
 
     def client(self, instance: Instance | None = None) -> Any:
         """Return a client of the component as its users have one, or of one instance.
@@ -352,10 +360,10 @@ class Server:
         """
         if not isinstance(self.question, Http) or self.question.host:
             raise NotImplementedError(f"{self.name} has no client, only a status query")
-        place = instance or self.instances()[0]
+        server = instance or self.instances()[0]
         from chaosblink.components import https  # httpx is slow to import
 
-        return https.plain(place.address, place.port)
+        return https.plain(server.address, server.port)
 
     def version(self) -> str:
         """Return the software's version from the first instance that answers; PlatformError if none does."""

@@ -1,4 +1,8 @@
-"""The waits of a failover, from the live settings. A round records them, and the report explains outages by them."""
+"""The timeouts and intervals for which a product waits during a failover, read from its live settings.
+
+A round (one execution of an experiment) records them. The report compares them with the measured stages of the
+failover, and names the setting that explains an outage.
+"""
 
 from __future__ import annotations
 
@@ -51,9 +55,9 @@ class Wait:
         return self.after in ("", seen) and re.search(self.faults, fault) is not None
 
     def accounts_for(self, start_ms: float, end_ms: float) -> bool:
-        """Return whether a stage ended within the range, and waited for at least half of its time.
+        """Return whether this wait explains a stage that lasted from `start_ms` to `end_ms` after the fault.
 
-        Both times count from the fault.
+        It does if the stage ended within the wait's range, and the wait covers at least half of the stage.
         """
         began = 0 if self.from_fault or self.stage == LEADER else start_ms
         in_range = self.least_ms <= end_ms - began <= self.most_ms + max(self.work_ms, self.most_ms / 4)

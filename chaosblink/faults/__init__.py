@@ -1,6 +1,11 @@
-"""Faults and their drivers. A fault has three verbs (inject, revert, residue); a driver makes it for a kind of target.
+"""Finds faults and their drivers by name, through entry points.
 
-Both are found through entry points, and imported on demand: a guardian sleeps for minutes and should use little memory.
+A fault is a class with the methods `inject`, `revert` and `residue`. A target is the running platform, and its driver
+creates the faults in the way that suits it: for local processes, for hosts behind ssh, or for pods. A selector such as
+`vault/leader` names the victims.
+
+Both are imported on demand, because the guardian (the process that undoes faults if the run dies) should use little
+memory.
 """
 
 from __future__ import annotations
@@ -97,10 +102,10 @@ def of(name: str, target: Any, **arguments: Any) -> Fault:
     return made(name, class_of(name), target, arguments)
 
 
-def made(name: str, kind: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:
+def made(name: str, fault_class: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:
     """Return a fault of this class; FaultError when it has no such argument or lacks one."""
     try:
-        inspect.signature(kind).bind(target, **arguments)
+        inspect.signature(fault_class).bind(target, **arguments)
     except TypeError as error:
         raise FaultError(f"{name}: {error}") from None
-    return kind(target, **arguments)
+    return fault_class(target, **arguments)

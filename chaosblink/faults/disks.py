@@ -1,6 +1,10 @@
 """Faults of the disk under one running server.
 
 strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled.
+
+A fault names the calls and the injection in `variables`, and `Servers.trace` attaches strace. `traits` tell the report
+about a fault, and their `cards` let a storm of random faults draw it. t0 is the moment from which the outage is
+measured.
 """
 
 from __future__ import annotations
@@ -14,7 +18,7 @@ from chaosblink.faults.effect import Effect, Needs, Victim, pairs, whole_number
 from chaosblink.faults.kill import Kill
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.sidecar import Sidecar
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import assigned, script
@@ -22,21 +26,22 @@ from chaosblink.recording.traits import Card, Traits
 
 WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
 _CONSENT = "Some experiments fail or delay a server's disk writes with strace, as root, and may restart it."
+"""What the user must agree to before the first of these faults."""
 
 
 class DiskFault(ServerFault):
     """Proven by a call of the server itself that was hit. t0 is the earliest moment at which one can be."""
 
     needs = Needs.NAMESPACES
-    leaves = (Left.TRACED,)
+    leaves = (Leftover.TRACED,)
 
     def hit(self, servers: Servers) -> Span:
         return servers.trace()
 
     @classmethod
     def host_lacks(cls, server: HostedServer) -> str:
-        what = server.shell.run(f"{cls.script}\nlacks_disk || :")
-        return what and f"{cls.name} of {server.name} needs {what}"
+        missing = server.shell.run(f"{cls.script}\nlacks_disk || :")
+        return missing and f"{cls.name} of {server.name} needs {missing}"
 
 
 class SlowDisk(DiskFault):
@@ -84,18 +89,21 @@ class NoSpace(DiskFault):
         return {"calls": "", "injection": storage.NO_SPACE}
 
     def restore(self, effect: Effect) -> storage.Undone:
-        """End the fault on this machine, and wait until the servers work. A supervisor starts one that was ended."""
-        hit = pairs(self._target, effect.victims) if effect.t0 else []
+        """End the fault on this machine, and wait until the servers work again.
+
+        The script's `recover SECONDS` waits for a server and prints its state. One that is down or stuck is restarted.
+        """
+        injected = pairs(self._target, effect.victims) if effect.t0 else []
         tracer = Sidecar(self._target, "disk_tracer.py")
-        ended = {instance: int(time.time()) for _, instance in hit if tracer.running(instance)}
+        ended_at = {instance: int(time.time()) for _, instance in injected if tracer.running(instance)}
         self.revert(effect)
         undone = storage.Undone(time.monotonic_ns(), [])
-        for victim, instance in hit:
-            known = {"ended": ended.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
-            states = [self._ask(instance, "recover 20", **known)]
+        for victim, instance in injected:
+            variables = {"ended": ended_at.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
+            states = [self._ask(instance, "recover 20", **variables)]
             if states[0] in ("down", "stuck"):
                 Kill(self._target).revert(replace(effect, victims=[victim]))
-                states.append(self._ask(instance, "recover 10", **known).replace("down", "recovering"))
+                states.append(self._ask(instance, "recover 10", **variables).replace("down", "recovering"))
             undone.notes.extend(storage.notes(instance.name, states))
         return undone
 

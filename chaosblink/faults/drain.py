@@ -1,4 +1,8 @@
-"""Drain: cordon a node and evict its pods as far as disruption budgets allow, until the fault is reverted."""
+"""Drain: cordon a node and evict its pods as far as disruption budgets allow, until the fault is reverted.
+
+A victim is a pod of the platform on that node, and its `place` names the pod and the node. t0 is the moment from which
+the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
 WITHOUT = " without "
+"""Separates a selector from those of the servers that the node must not carry."""
 DRAINED_S = 120.0
 """A pod ends within its grace period; one protected by a budget waits until another is ready elsewhere."""
 MOVING = ("ReplicaSet", "StatefulSet")
@@ -45,26 +50,26 @@ class Drain(PodFault):
         nodes = sorted({instance.node for instance in resolve(self._target, wanted, seed)} - avoided - {""})
         if not nodes:
             raise FaultError(f"{selector} matches no node now: a fault needs a target")
-        found = changes.node(self._target.api, nodes[0])
-        if changes.set_aside(found):
+        node = changes.node(self._target.api, nodes[0])
+        if changes.set_aside(node):
             raise FaultError(f"{nodes[0]} hosts the suite itself and is never a victim")
-        if changes.cordoned(found):
+        if changes.cordoned(node):
             raise FaultError(f"{nodes[0]} is already cordoned")
-        there = {each.name: each for each in self._target.instances() if each.node == nodes[0]}  # once for each pod
-        return [snapshot(self._target, each) for each in there.values()]
+        on_node = {each.name: each for each in self._target.instances() if each.node == nodes[0]}  # once for each pod
+        return [snapshot(self._target, each) for each in on_node.values()]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Cordon the victims' node, evict everything of the platform there, and return once it is empty."""
         node = victims[0].place["node"]
         leaving = victims + self._others(node, victims)
-        seen = Departures(self._target, leaving)
+        departures = Departures(self._target, leaving)
         changes.cordon(self._target.api, node, True)
         if not changes.cordoned(changes.node(self._target.api, node)):
             raise FaultError(f"drain: {node} still takes pods")
         self._evict(leaving)  # only once, because refused evictions are retried below
-        until(lambda: self._emptied(seen), DRAINED_S, f"{node} is drained", every=0.2)
-        proof = {**seen.proof(), "node": node, "cordoned": True, "refused_by_budgets": self._refusals}
-        return Effect("drain", victims, seen.t0, proof)
+        until(lambda: self._emptied(departures), DRAINED_S, f"{node} is drained", every=0.2)
+        proof = {**departures.proof(), "node": node, "cordoned": True, "refused_by_budgets": self._refusals}
+        return Effect("drain", victims, departures.t0, proof)
 
     def revert(self, effect: Effect) -> None:
         """Let the node take pods again."""
@@ -77,19 +82,19 @@ class Drain(PodFault):
 
     def _others(self, node: str, victims: list[Victim]) -> list[Victim]:
         """Return the platform's other pods there, such as the injector's, which are evicted too."""
-        known, found = {victim.place["uid"] for victim in victims}, []
+        known, others = {victim.place["uid"] for victim in victims}, []
         for namespace in self._target.namespaces:
             for pod in self._target.api.pods(namespace):
                 name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
                 if pod["spec"].get("nodeName") == node and uid not in known and _moves(pod):
                     place = {"namespace": namespace, "name": name, "uid": uid, "node": node}
-                    found.append(Victim(name, 0, 0.0, {}, place))
-        return found
+                    others.append(Victim(name, 0, 0.0, {}, place))
+        return others
 
-    def _emptied(self, seen: Departures) -> bool:
-        if seen.poll():
+    def _emptied(self, departures: Departures) -> bool:
+        if departures.poll():
             return True
-        self._evict(seen.staying())
+        self._evict(departures.staying())
         return False
 
     def _evict(self, victims: list[Victim]) -> None:

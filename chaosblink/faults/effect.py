@@ -1,4 +1,8 @@
-"""A fault's input (victims), its result (an effect) and its three verbs."""
+"""The types that all faults share: the `Fault` protocol, its input (`Victim`) and its result (`Effect`).
+
+An instance is one server, and a life lasts from one start of its main process to that process's end. A proof is the
+evidence, as JSON, that a fault took effect. A bracket is the interval in which that happened.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,9 @@ class FaultError(PlatformError):
 class Victim:
     """One life of one instance, recorded before the fault.
 
-    `pid` and `started` are the target's `Lifetime`; `processes` maps every pid of that life to the clock tick at which
-    it started, which together identify a process uniquely. In a cluster these are pids of the node, and `place`
-    names the agent and the pod (see chaosblink/injection/agent/node.py).
+    `pid` and `started` are those of its main process. `processes` maps each of its pids to the clock tick at which that
+    process started, so that a reused pid is never hit. `place` has what is needed to find the victim again from the
+    journal alone, such as its pod and node, or its entry in the platform file.
     """
 
     instance: str
@@ -93,7 +97,7 @@ def whole_number(what: str, value: Any, least: int, most: int) -> int:
 
 
 UNCERTAIN_MS = 20.0
-"""A wider bracket is shown as uncertainty."""
+"""A bracket that is wider than this many milliseconds is marked as uncertain."""
 
 
 def bracket(earliest: int, latest: int) -> dict[str, Any]:

@@ -1,4 +1,8 @@
-"""Isolate: drop the packets between an instance and all others while it keeps running."""
+"""Isolate: drop the packets between an instance and all others while it keeps running.
+
+The fault uses only the verbs of `Servers`, so it works in every place. Its `traits` describe it to the report. t0 is
+the moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from chaosblink import components
 from chaosblink.faults.effect import FaultError
 from chaosblink.faults.local_network import ANSWER_S
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.recording.traits import Card, Traits
@@ -22,7 +26,7 @@ class Isolate(ServerFault):
     """A partition, proven by the connections that it ends. t0 is the earliest moment of the first dropped packet."""
 
     name = "isolate"
-    leaves: tuple[Left, ...] = (Left.PARTITION,)
+    leaves: tuple[Leftover, ...] = (Leftover.PARTITION,)
     traits = Traits(
         removes="server",
         sudden=True,
@@ -55,9 +59,9 @@ class Isolate(ServerFault):
         return first
 
     def check_clients(self, target: Target, instance: Instance) -> str:
-        """Ask a store's server that should answer. Others may have no answer without the servers behind them."""
-        kind = components.KNOWN.get(instance.component)
-        if kind and kind.leading:
+        """Check that a store's server still answers the clients. A proxy may be silent without the store behind it."""
+        server_class = components.KNOWN.get(instance.component)
+        if server_class and server_class.leading:
             check_answers(target, instance)
         return ""
 

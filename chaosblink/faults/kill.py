@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.recording.traits import Card, Traits
 
 BACK_OFF_S = 330.0
@@ -16,7 +16,7 @@ class Kill(ServerFault):
     """SIGKILL for the whole process tree."""
 
     name = "kill"
-    leaves = (Left.DEAD,)
+    leaves = (Leftover.DEAD,)
     traits = Traits(
         removes="server",
         sudden=True,

@@ -1,4 +1,7 @@
-"""Faults of a link that drop only some packets."""
+"""Packet loss and replication lag: two faults that drop only some of a server's packets.
+
+Each plans firewall rules in `prepare`, and applies them in `hit`. t0 is the moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from typing import Any
 from chaosblink.faults.effect import Needs, whole_number
 from chaosblink.faults.isolate import apply_and_prove_drop
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span, reworded
+from chaosblink.faults.verbs import Leftover, Servers, Span, reworded
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import rules
 from chaosblink.platforms.hosts.engine import Container
@@ -18,13 +21,14 @@ from chaosblink.recording.traits import Card, Traits
 FIRST_DROP_S = 30.0
 """At a loss of 1 %, a server with 30 packets a second almost certainly loses one in this time."""
 _CONSENT = "Some experiments drop a server's packets."
+"""What the user must agree to before the first of these faults."""
 
 
 class _LinkFault(ServerFault):
     """Proven by the drop counter. t0 is the earliest moment of the first dropped packet."""
 
     needs = Needs.NAMESPACES
-    leaves = (Left.RULES,)
+    leaves = (Leftover.RULES,)
 
     def hit(self, servers: Servers) -> Span:
         return apply_and_prove_drop(servers, FIRST_DROP_S)

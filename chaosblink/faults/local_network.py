@@ -1,4 +1,9 @@
-"""The network of a server on this machine. Its target makes partitions, and runs firewall.sh for all other rules."""
+"""Drops or delays the packets of one server on this machine, and undoes that.
+
+This is the local implementation of `verbs.Network`, whose docstrings explain the methods. A fault first plans its
+rules, then applies them. The target itself makes a full partition; any other rules are loaded by firewall.sh in the
+server's network namespace, with functions such as `cut_off`, `dropped`, `mend` and `traces`.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.faults.effect import FaultError, Victim
-from chaosblink.faults.verbs import NOT_CONNECTED, FaultDescription, Left, Span, first_drop
+from chaosblink.faults.verbs import NOT_CONNECTED, FaultDescription, Leftover, Span, first_drop
 from chaosblink.instances import Instance
 from chaosblink.platforms.hosts import reach, rules
 from chaosblink.platforms.hosts.shell import assigned, script
@@ -18,7 +23,10 @@ ANSWER_S, SILENCE_S = 10.0, 0.05
 
 
 class LocalNetwork:
-    """A `Network`. For RULES, the target needs `in_network`, `has_own_network` and `spared`."""
+    """The network of one victim.
+
+    For rules other than a partition, the target needs the methods `in_network`, `has_own_network` and `spared`.
+    """
 
     def __init__(
         self,
@@ -29,9 +37,12 @@ class LocalNetwork:
         moments: dict[str, int],
         remedy: str,
     ) -> None:
+        """`moments` gets the time of a partition. `remedy` ends the message if a peer still answers the victim."""
         self._target, self._fault, self._moments, self._remedy = target, fault, moments, remedy
-        self.victim, self.instance, self.evidence = victim, instance, victim.life
-        self._is_partition, self._token = Left.PARTITION in fault.leaves, fault.name.replace("-", "_")
+        self.victim, self.instance = victim, instance
+        self.evidence = victim.life
+        self._is_partition = Leftover.PARTITION in fault.leaves
+        self._token = fault.name.replace("-", "_")  # part of the name of the fault's nft table
         self._plan: dict[str, Any] = {}
 
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
@@ -39,16 +50,16 @@ class LocalNetwork:
         self.evidence["unreachable"] = list(self._target.reached_by(self.instance))
 
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
-        """A kubelet's probes are never queued: it would restart a server that is only slow."""
+        """Keep the kubelet's probes out of a queue, because it would restart a server that is only slow."""
         spared = [rules.Opening("tcp", address) for address in self._target.spared()] if queue else []
         self._load(rules.NetworkCut(self._token, directions, [], [], for_proxies=spared, percent=percent, queue=queue))
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
         tables = Path(f"/proc/{self.victim.pid}/net").glob("tcp*")
-        found = reach.established("".join(table.read_text() for table in tables))
-        if not (held := [(near, far) for near, far in found if far.address in followers.values()]):
+        connections = reach.established("".join(table.read_text() for table in tables))
+        if not (to_followers := [(near, far) for near, far in connections if far.address in followers.values()]):
             raise FaultError(f"{self.instance.name} {NOT_CONNECTED}")
-        self._load(rules.ConnectionCut(self._token, held))
+        self._load(rules.ConnectionCut(self._token, to_followers))
 
     def apply(self) -> Span:
         asked = time.monotonic_ns()
@@ -69,11 +80,12 @@ class LocalNetwork:
         return self._target.dropped(self.instance) if self._is_partition else int(self.run("dropped") or 0)
 
     def prove_partition(self) -> None:
-        target, name, spared = self._target, self.instance.name, not self._plan["clients"]
-        if still := target.reached_by(self.instance):
-            raise FaultError(f"isolate: {name} still reaches {', '.join(still)}{self._remedy}")
-        if target.hears_clients(self.instance, ANSWER_S if spared else SILENCE_S) not in (spared, None):
-            raise FaultError(f"isolate: {name} {'no longer' if spared else 'still'} answers the run's clients")
+        name, spares_clients = self.instance.name, not self._plan["clients"]
+        if peers := self._target.reached_by(self.instance):
+            raise FaultError(f"isolate: {name} still reaches {', '.join(peers)}{self._remedy}")
+        answers = self._target.hears_clients(self.instance, ANSWER_S if spares_clients else SILENCE_S)
+        if answers is not None and answers != spares_clients:
+            raise FaultError(f"isolate: {name} {'no longer' if spares_clients else 'still'} answers the run's clients")
 
     def run(self, commands: str) -> str:
         variables = assigned(token=self._token, tool="nft", spared_devices="lo", **self._fault.variables(self.victim))
@@ -81,12 +93,14 @@ class LocalNetwork:
         return str(self._target.in_network(self.instance, text))
 
     def undo(self) -> None:
+        """Remove the fault's rules."""
         if self._is_partition:
             self._target.rejoin(self.instance)
         else:
             self.run("${link_undo:-mend}")
 
     def left(self) -> list[str]:
+        """Return a line for each rule that remains."""
         if self._is_partition:
             return [] if self._target.dropped(self.instance) is None else [f"{self.instance.name} is still cut off"]
         return [f"{self.instance.name}: {line}" for line in self.run("${link_traces:-traces}").splitlines()]

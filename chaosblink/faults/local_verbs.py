@@ -1,4 +1,10 @@
-"""The verbs for servers whose processes are on this machine. Signals go through pidfds, which date them exactly."""
+"""Kills, freezes, stops and traces servers whose processes are on this machine, and undoes that.
+
+This is the local implementation of `verbs.Servers`, from which faults such as `Kill` are built. A victim is one life of
+a server: its main process and that process's children. Processes are held as dictionaries from pid to start tick, and
+are signalled through pidfds, so a reused pid is never hit. Evidence goes into the fault's proof, with times from
+`time.monotonic_ns()`.
+"""
 
 from __future__ import annotations
 
@@ -7,14 +13,14 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaosblink.faults import storage
 from chaosblink.faults.effect import FaultError, Victim, alive, pairs
 from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
-from chaosblink.faults.verbs import NO_FILES, FaultDescription, Left, Span
+from chaosblink.faults.verbs import NO_FILES, FaultDescription, Leftover, Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Supervised
 from chaosblink.system import processes
@@ -28,151 +34,183 @@ RESTART_S = 20.0
 """A supervisor restarts a server within a second, but waits longer after repeated deaths (kubelet: 10 s, 20 s)."""
 
 
+class FullDiskPlan(NamedTuple):
+    """How strace imitates a full disk under one server."""
+
+    calls: str
+    """The system calls that fail, separated by commas."""
+    differs: str
+    """A sentence on how that differs from a real full disk."""
+    paths: list[str]
+    """The last arguments of disk_tracer.py: a folder or "", and then single files."""
+
+
 class LocalVerbs:
-    """`Servers` on this machine. All get a signal before any is looked at."""
+    """The victims of one fault. All of them get a signal before the effect on any is checked."""
 
     remedy = ""
     """What the user can do if a partition does not separate a victim from its peers."""
-    network = LocalNetwork
+    network_class = LocalNetwork
 
     def __init__(self, target: Supervised, fault: FaultDescription, victims: list[Victim]) -> None:
-        self._target, self._fault, self._pairs = target, fault, pairs(target, victims)
+        self._target, self._fault = target, fault
+        self._pairs = pairs(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
         self.moments: dict[str, int] = {}
-        self.networks = [self.network(target, fault, *each, self.moments, self.remedy) for each in self._pairs]
+        """The times in the proof that apply to all victims."""
+        self.networks = [
+            self.network_class(target, fault, victim, instance, self.moments, self.remedy)
+            for victim, instance in self._pairs
+        ]
         self.evidence = [each.evidence for each in self.networks]
-        self._all = [(*pair, evidence) for pair, evidence in zip(self._pairs, self.evidence, strict=True)]
+        """Each victim's entry in the proof."""
+        self._with_evidence = [(each.victim, each.instance, each.evidence) for each in self.networks]
 
-    def aim(self) -> None:
-        """Do what must come just before the fault."""
+    def just_before(self) -> None:
+        """Do nothing. A subclass does here what must come just before the fault."""
 
     def halt(self) -> None:
+        """Send SIGSTOP to every victim."""
         for victim, _ in self._pairs:
             processes.send_to(victim.processes, signal.SIGSTOP)
         self.moments["signalled"] = time.monotonic_ns()
 
     def freeze(self) -> Span:
-        """Date it by when all of the first victim's processes were seen in state T."""
+        """Freeze the victims, and return when the first one's processes were all seen in state T."""
         self.halt()
-        for victim, instance, evidence in self._all:
+        for victim, instance, evidence in self._with_evidence:
             try:
                 until(partial(self._is_frozen, victim, instance), FREEZE_S, f"{instance.name} is frozen", every=0.002)
             except Timeout as timeout:
                 raise FaultError(f"pause: {timeout}") from None
-            evidence.update(pids=sorted(self._known(victim, instance)), frozen_at=time.monotonic_ns())
-        return self._first("frozen_at")
+            evidence.update(pids=sorted(self._processes_of(victim, instance)), frozen_at=time.monotonic_ns())
+        return self._earliest("frozen_at")
 
     def kill(self) -> Span:
-        """Date it by when the first victim's main process was seen gone."""
+        """Kill the victims, and return when the first one's main process was seen gone."""
         ticks = {pid: tick for victim, _ in self._pairs for pid, tick in _main_first(victim).items()}
         with processes.held(ticks) as handles:
             self.moments.setdefault("signalled", time.monotonic_ns())
             processes.send(handles, signal.SIGKILL)
-            gone = processes.ends(handles, DEATH_S)
-            outlived = sorted(set(handles) - set(gone))
+            gone_at = processes.ends(handles, DEATH_S)
+            outlived = sorted(set(handles) - set(gone_at))
         self.kill_newborn()
-        if (missed := sorted({victim.pid for victim, _ in self._pairs} - set(gone))) or outlived:
+        missed = sorted({victim.pid for victim, _ in self._pairs} - set(gone_at))
+        if missed or outlived:
             raise FaultError(f"kill: still alive after SIGKILL: {outlived}; main processes not seen to end: {missed}")
-        for victim, _, evidence in self._all:
-            ends = {str(pid): gone[pid] for pid in victim.processes if pid in gone}
-            evidence.update(gone_at=gone[victim.pid], pids_gone_at=ends)
+        for victim, _, evidence in self._with_evidence:
+            ends = {str(pid): gone_at[pid] for pid in victim.processes if pid in gone_at}
+            evidence.update(gone_at=gone_at[victim.pid], pids_gone_at=ends)
         if self._fault.stays_down:
             self._keep_down()
-        return self._first("gone_at")
+        return self._earliest("gone_at")
 
     def kill_newborn(self) -> None:
         """Kill children that started between snapshot and signal, but nothing of the next life."""
         for victim, instance in self._pairs:
-            until(partial(self._is_buried, victim, instance), DEATH_S, f"{instance.name} is gone", every=0.005)
+            until(partial(self._kill_remains, victim, instance), DEATH_S, f"{instance.name} is gone", every=0.005)
 
     def stop(self) -> Span:
-        """Date it by when the first victim's main process was seen gone."""
-        with ThreadPoolExecutor(max_workers=len(self._all)) as pool:
-            list(pool.map(lambda each: self._stop(*each), self._all))
-        return self._first("gone_at")
+        """Shut the victims down, and return when the first one's main process was seen gone."""
+        with ThreadPoolExecutor(max_workers=len(self._with_evidence)) as pool:
+            list(pool.map(lambda each: self._stop(*each), self._with_evidence))
+        return self._earliest("gone_at")
 
     def trace(self) -> Span:
+        """Attach strace to each victim, and wait until it has failed or delayed one system call."""
         asked = time.monotonic_ns()
-        for victim, instance, evidence in self._all:
+        for victim, instance, evidence in self._with_evidence:
             variables = self._fault.variables(victim)
             calls, files = variables["calls"], list[str]()
             if not calls:
-                calls, evidence["differs"], *files = self._plan_full_disk(instance)
+                calls, evidence["differs"], files = self._plan_full_disk(instance)
             namespace = self._tracer.namespace(instance)
             call = self._tracer.start(instance, namespace, calls, variables["injection"], *files)
             evidence.update(call=call, hit_before=time.monotonic_ns())
         return Span(asked, time.monotonic_ns())
 
     def check_clients(self) -> None:
-        """Do nothing: a local run has no detour, and a cluster's run checks after the agents have answered."""
+        """Do nothing: local clients connect directly, and in a cluster the run checks this itself."""
 
     def undo(self) -> None:
-        for kind in self._fault.leaves:
-            if kind in (Left.PARTITION, Left.RULES):
+        """Remove everything that the fault leaves behind."""
+        for leftover in self._fault.leaves:
+            if leftover in (Leftover.PARTITION, Leftover.RULES):
                 for network in self.networks:
                     network.undo()
-            elif kind is Left.FROZEN:
+            elif leftover is Leftover.FROZEN:
                 self.thawing()()
-            elif kind is Left.TRACED:
+            elif leftover is Leftover.TRACED:
                 for _, instance in self._pairs:
                     self._tracer.stop(instance)
             else:
                 self._restart()
 
     def left(self) -> list[str]:
-        return [line for kind in self._fault.leaves for each in self.networks for line in self._left(kind, each)]
+        """Return a line for each trace of the fault that remains."""
+        return [
+            line
+            for leftover in self._fault.leaves
+            for each in self.networks
+            for line in self._residue_of(leftover, each)
+        ]
 
     def end_hold(self) -> None:
         """Do nothing: a local server starts as soon as it is asked to."""
 
     def thawing(self) -> Callable[[], None]:
         """Find the frozen processes, and return the function that thaws them within milliseconds."""
-        known = [self._known(victim, instance) for victim, instance in self._pairs]
-        frozen = {pid: tick for ticks in known for pid, tick in ticks.items() if processes.stopped(pid)}
+        by_victim = [self._processes_of(victim, instance) for victim, instance in self._pairs]
+        frozen = {pid: tick for ticks in by_victim for pid, tick in ticks.items() if processes.stopped(pid)}
         return partial(processes.send_to, frozen, signal.SIGCONT)
 
-    def _left(self, kind: Left, network: LocalNetwork) -> list[str]:
+    def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:
         victim, instance = network.victim, network.instance
-        if kind in (Left.PARTITION, Left.RULES):
+        if leftover in (Leftover.PARTITION, Leftover.RULES):
             return network.left()
-        if kind is Left.FROZEN:
-            frozen = sorted(filter(processes.stopped, self._known(victim, instance)))
+        if leftover is Leftover.FROZEN:
+            frozen = sorted(filter(processes.stopped, self._processes_of(victim, instance)))
             return [f"{instance.name}: processes {frozen} are stopped (state T)"] if frozen else []
-        if kind is Left.TRACED:
+        if leftover is Leftover.TRACED:
             is_traced = self._tracer.running(instance) or any(map(tracer_of, self._target.processes(instance)))
             return [f"{instance.name} is still traced"] if is_traced else []
         lines = [] if self._is_back(instance) else [f"{instance.name} is down"]
         old = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
-        if kind is Left.DEAD and old and victim.pid not in old:  # a victim that was planned but never killed lives on
+        if (
+            leftover is Leftover.DEAD and old and victim.pid not in old
+        ):  # a victim that was planned but never killed lives on
             lines.append(f"{instance.name}: processes {old} are still running after the kill")
         return lines
 
-    def _first(self, moment: str) -> Span:
+    def _earliest(self, moment: str) -> Span:
         first = min(each[moment] for each in self.evidence)
         return Span(first, first)
 
     def _is_frozen(self, victim: Victim, instance: Instance) -> bool:
+        """Send SIGSTOP to the processes that still run, and return whether there were none."""
         if processes.started(victim.pid) != victim.processes[victim.pid]:
             return False  # its main process ended before it froze
-        running = {pid: tick for pid, tick in self._known(victim, instance).items() if not processes.stopped(pid)}
+        running = {
+            pid: tick for pid, tick in self._processes_of(victim, instance).items() if not processes.stopped(pid)
+        }
         processes.send_to(running, signal.SIGSTOP)
         return not running
 
-    def _known(self, victim: Victim, instance: Instance) -> dict[int, int]:
+    def _processes_of(self, victim: Victim, instance: Instance) -> dict[int, int]:
         """Return the instance's current processes and those of the recorded life that still exist."""
         recorded = {pid: tick for pid, tick in victim.processes.items() if processes.started(pid) == tick}
         return recorded | processes.living(self._target.processes(instance))
 
-    def _is_buried(self, victim: Victim, instance: Instance) -> bool:
+    def _kill_remains(self, victim: Victim, instance: Instance) -> bool:
         """Kill the remaining processes of the old life, and return whether there were none."""
-        found = processes.living(self._target.processes(instance))
+        remains = processes.living(self._target.processes(instance))
         life = self._target.lifetime(instance)  # after the list: a life that begins in between is in both
-        born = processes.started(life.pid) if life is not None else None
+        main_started = processes.started(life.pid) if life is not None else None
         # the supervisor may still report a dead main process, and the next life may get the same pid
-        if life is not None and (life.pid != victim.pid or born not in (None, victim.processes[victim.pid])):
-            found = {pid: tick for pid, tick in found.items() if born is not None and tick < born}
-        processes.send_to(found, signal.SIGKILL)
-        return not found
+        if life is not None and (life.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])):
+            remains = {pid: tick for pid, tick in remains.items() if main_started is not None and tick < main_started}
+        processes.send_to(remains, signal.SIGKILL)
+        return not remains
 
     def _keep_down(self) -> None:
         """Keep the victims down after the kill. Stopping them first would be an orderly shutdown."""
@@ -196,8 +234,9 @@ class LocalVerbs:
 
     def _restart(self) -> None:
         """Start victims that stayed down or that no supervisor restarted."""
-        for _, instance in self._pairs if self._fault.stays_down else ():
-            self._target.start(instance)
+        if self._fault.stays_down:
+            for _, instance in self._pairs:
+                self._target.start(instance)
         for _, instance in self._pairs:
             try:
                 until(partial(self._is_back, instance), RESTART_S, f"{instance.name} is restarted")
@@ -208,12 +247,13 @@ class LocalVerbs:
         """Return whether the instance runs again, or never will because it was removed."""
         return alive(self._target, instance) or self._target.removed(instance)
 
-    def _plan_full_disk(self, instance: Instance) -> list[str]:
-        """Return the calls that fail, how that differs from a real full disk, and the last arguments of the tracer."""
-        plan = storage.ask(instance.component, self._target.processes(instance), "plan_full_disk").splitlines()
-        if len(plan) < 3:
+    def _plan_full_disk(self, instance: Instance) -> FullDiskPlan:
+        """Ask the product's script which calls and files need space."""
+        lines = storage.ask(instance.component, self._target.processes(instance), "plan_full_disk").splitlines()
+        if len(lines) < 3:
             raise FaultError(f"{instance.name} {NO_FILES}")
-        return [*plan[:2], "", *plan[2:]]
+        calls, differs, *files = lines
+        return FullDiskPlan(calls, differs, ["", *files])
 
 
 def _main_first(victim: Victim) -> dict[int, int]:

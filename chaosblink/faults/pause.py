@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from chaosblink.faults.effect import Effect
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.recording.traits import Card, Traits
 
 
@@ -14,7 +14,7 @@ class Pause(ServerFault):
     """SIGSTOP for the whole process tree."""
 
     name = "pause"
-    leaves = (Left.FROZEN,)
+    leaves = (Leftover.FROZEN,)
     traits = Traits(
         removes="server",
         sudden=True,

@@ -1,14 +1,16 @@
-"""Pods as victims of faults through the API: identify one life of a pod, see it end, and find what is missing.
+"""The base of the faults that act on pods through the Kubernetes API, and the simplest of them: deleting a pod.
 
-Includes the simplest of these faults: a pod is deleted, and its controller replaces it.
+A victim is one pod, identified by its UID, and its `place` is what the journal keeps to find it again. A fault returns
+a proof, the evidence of its effect, and t0, the moment from which the outage is measured.
 """
 
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
+from chaosblink.faults.verbs import Span
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -16,12 +18,18 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
-Workload = tuple[str, str, str]
-"""Kind, namespace and name."""
 GONE_S = 60.0
 """A pod usually has 30 s to terminate; the kubelet reports its end afterwards."""
 LONGEST_GRACE_S = 270
 """The most that is waited for a longer grace period. An operator's smart shutdown takes 180 s."""
+
+
+class WorkloadName(NamedTuple):
+    """Names a StatefulSet or Deployment."""
+
+    kind: str
+    namespace: str
+    name: str
 
 
 def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
@@ -42,20 +50,19 @@ def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
     return Victim(instance.name, life.pid, life.started, {}, place)
 
 
-def workloads(victims: list[Victim]) -> list[Workload]:
+def workloads(victims: list[Victim]) -> list[WorkloadName]:
     """Return the victims' workloads, in order of name."""
-    named = [victim.place["workload"] for victim in victims if "workload" in victim.place]
-    found = {(kind, namespace, name) for kind, namespace, name in named}
-    return sorted(found, key=lambda workload: workload[2])
+    named = {WorkloadName(*victim.place["workload"]) for victim in victims if "workload" in victim.place}
+    return sorted(named, key=lambda workload: workload.name)
 
 
 def down(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
     """Return what the victims' workloads lack and which victims are still terminating, one line each."""
-    mine = {(namespace, name) for _, namespace, name in workloads(victims)}
+    affected = {(namespace, name) for _, namespace, name in workloads(victims)}
     lines = []
     for instance in target.instances():
         member = target.member(instance)
-        belongs = member.workload and (member.namespace, member.workload["metadata"]["name"]) in mine
+        belongs = member.workload and (member.namespace, member.workload["metadata"]["name"]) in affected
         if belongs and target.lifetime(instance) is None:
             lines.append(f"{instance.name} is down")
     return lines + [f"the old pod {v.instance} is still ending" for v in victims if state(target, v) == "ending"]
@@ -75,8 +82,8 @@ class Departures:
     def __init__(self, target: KubernetesTarget, victims: list[Victim]) -> None:
         self._target, self._victims = target, victims
         self._asked = dict.fromkeys((victim.instance for victim in victims), time.monotonic_ns())
-        self._ending: dict[str, tuple[int, int]] = {}
-        self._gone: dict[str, tuple[int, int]] = {}
+        self._ending: dict[str, Span] = {}
+        self._gone: dict[str, Span] = {}
 
     def poll(self) -> bool:
         """Query every remaining pod; return whether all are gone."""
@@ -115,21 +122,21 @@ class Departures:
             "instance": victim.instance,
             "uid": victim.place["uid"],
             "node": victim.place["node"],
-            "ending_after": ending[0],
-            "ending_before": ending[1],
-            "gone_after": gone[0],
-            "gone_before": gone[1],
+            "ending_after": ending.earliest,
+            "ending_before": ending.latest,
+            "gone_after": gone.earliest,
+            "gone_before": gone.latest,
         }
 
     def _poll_pod(self, victim: Victim) -> None:
         asking = time.monotonic_ns()
-        found = state(self._target, victim)
-        seen = (self._asked[victim.instance], time.monotonic_ns())
+        pod_state = state(self._target, victim)
+        interval = Span(self._asked[victim.instance], time.monotonic_ns())
         self._asked[victim.instance] = asking
-        if found != "there":
-            self._ending.setdefault(victim.instance, seen)
-        if found == "gone":
-            self._gone[victim.instance] = seen
+        if pod_state != "there":
+            self._ending.setdefault(victim.instance, interval)
+        if pod_state == "gone":
+            self._gone[victim.instance] = interval
 
 
 class PodFault:
@@ -162,18 +169,20 @@ class PodDelete(PodFault):
     traits = Traits(removes="pod", right="pod-delete")
 
     def __init__(self, target: KubernetesTarget, force: bool = False) -> None:
-        """`force`: the API removes the pod immediately, without waiting for its processes. A kubelet kills them after
-        2 s, when the next pod of that name may already be running."""
+        """`force` makes the API remove the pod at once, without waiting for its processes.
+
+        The kubelet kills them after 2 s, when the next pod of that name may already be running.
+        """
         super().__init__(target)
         self._force = force
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Delete every victim and return once the API no longer has any of these pods."""
-        seen = Departures(self._target, victims)
+        departures = Departures(self._target, victims)
         for victim in victims:
             delete(self._target, victim, 0 if self._force else None)
-        seen.until_gone()
-        return Effect("pod-delete", victims, seen.t0, {**seen.proof(), "force": self._force})
+        departures.until_gone()
+        return Effect("pod-delete", victims, departures.t0, {**departures.proof(), "force": self._force})
 
 
 def delete(target: KubernetesTarget, victim: Victim, grace_s: int | None = None) -> None:

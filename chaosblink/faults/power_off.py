@@ -1,4 +1,8 @@
-"""Power-off: a server dies behind a partition, so that its kernel cannot reset any connection."""
+"""Power-off: a server dies behind a partition, so that its kernel cannot reset any connection.
+
+Its clients then hang as they do when a machine loses power, whereas a plain kill resets their connections at once. t0
+is the moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from typing import Any
 
 from chaosblink.faults.effect import FaultError, Needs
 from chaosblink.faults.isolate import FIRST_DROP_S, Isolate
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.recording.traits import Traits
@@ -18,11 +22,11 @@ _SILENCE_S = 1.0
 
 
 class PowerOff(Isolate):
-    """A partition and a kill. t0 is when the victims are told to stand still, just before both."""
+    """A freeze, a partition and a kill, in this order. t0 is when the freeze was asked for."""
 
     needs = Needs.NAMESPACES
     name = "power-off"
-    leaves = (Left.PARTITION, Left.FROZEN, Left.DEAD)
+    leaves = (Leftover.PARTITION, Leftover.FROZEN, Leftover.DEAD)
     stays_down = True
     traits = Traits(
         removes="server",
@@ -43,7 +47,7 @@ class PowerOff(Isolate):
 
     def hit(self, servers: Servers) -> Span:
         asked = time.monotonic_ns()
-        servers.halt()  # what a server sent behind the partition, its kernel would deliver afterwards
+        servers.halt()  # otherwise the kernel would deliver later what the server sends behind the partition
         cut = max(network.apply().latest for network in servers.networks)
         servers.kill()
         servers.check_clients()

@@ -1,4 +1,7 @@
-"""Rolling restart: replace every pod of a workload, as `kubectl rollout restart` does."""
+"""Rolling restart: replace every pod of a workload, as `kubectl rollout restart` does.
+
+The victims are the old pods. If a platform file names only pods and no workload, they are deleted one by one.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from functools import partial
 
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, Workload, delete, workloads
+from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, WorkloadName, delete, workloads
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.listing import workload as progress
 from chaosblink.recording.traits import Traits
@@ -23,43 +26,43 @@ class RollingRestart(PodFault):
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Restart the victims' workloads one after another and return once all their pods are new and ready."""
-        seen = Departures(self._target, victims)
+        departures = Departures(self._target, victims)
         if not workloads(victims):
-            self._delete_each(victims, seen)
+            self._delete_each(victims, departures)
         for workload in workloads(victims):
             changes.restart(self._target.api, *workload)
-            what = f"{workload[2]} is rolled out"
-            until(partial(self._rolled_out, workload, seen), ROLLED_OUT_S, what, every=0.1)
+            what = f"{workload.name} is rolled out"
+            until(partial(self._rolled_out, workload, departures), ROLLED_OUT_S, what, every=0.1)
         # a Deployment is rolled out once its new pods are ready; old ones may still be in their grace period
         try:
-            seen.until_gone()
+            departures.until_gone()
         except Timeout:
-            raise FaultError(f"rolling-restart: {', '.join(seen.left())} was not replaced") from None
+            raise FaultError(f"rolling-restart: {', '.join(departures.left())} was not replaced") from None
         done = [name for _, _, name in workloads(victims)]
-        return Effect("rolling-restart", victims, seen.t0, {**seen.proof(), "rolled_out": done})
+        return Effect("rolling-restart", victims, departures.t0, {**departures.proof(), "rolled_out": done})
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return incomplete rollouts, what they lack, and pods that are still terminating."""
-        behind = [f"{each[2]} is not rolled out" for each in workloads(victims) if not self._whole(each)]
+        behind = [f"{each.name} is not rolled out" for each in workloads(victims) if not self._is_complete(each)]
         return behind + super().residue(victims)
 
-    def _delete_each(self, victims: list[Victim], seen: Departures) -> None:
+    def _delete_each(self, victims: list[Victim], departures: Departures) -> None:
         """Delete the pods as an operator does: the leader last, and each when all servers are back in service."""
         instances = {each.name: each for each in self._target.instances(victims[0].place["component"])}
         component = components.of(self._target, victims[0].place["component"])
         for victim in sorted(victims, key=lambda each: component.role(instances[each.instance]) == component.leading):
-            seen.poll()
+            departures.poll()
             delete(self._target, victim)
 
             def replaced(name: str = victim.instance) -> bool:
-                seen.poll()
-                return name not in seen.left() and component.redundant().ok
+                departures.poll()
+                return name not in departures.left() and component.redundant().ok
 
             until(replaced, LONGEST_GRACE_S + ROLLED_OUT_S, f"{victim.instance} is replaced", every=0.5)
 
-    def _rolled_out(self, workload: Workload, seen: Departures) -> bool:
-        seen.poll()
-        return self._whole(workload)
+    def _rolled_out(self, workload: WorkloadName, departures: Departures) -> bool:
+        departures.poll()
+        return self._is_complete(workload)
 
-    def _whole(self, workload: Workload) -> bool:
+    def _is_complete(self, workload: WorkloadName) -> bool:
         return progress(changes.workload(self._target.api, *workload)).whole

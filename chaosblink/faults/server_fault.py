@@ -1,4 +1,8 @@
-"""The base of the faults that work in every place, because they use only the verbs of `verbs`."""
+"""The base class of the faults that work everywhere: on local processes, on hosts behind ssh and in pods.
+
+A subclass breaks its victims only through the verbs of `Servers` and `Network` (see `verbs`), such as `kill` or
+`plan_partition`. Each place implements those verbs, so it can also undo the fault and look for its traces.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from chaosblink.faults.effect import Effect, Needs, Victim
 from chaosblink.faults.local_verbs import LocalVerbs
 
 if TYPE_CHECKING:
-    from chaosblink.faults.verbs import Left, Servers, Span
+    from chaosblink.faults.verbs import Leftover, Servers, Span
     from chaosblink.instances import Instance
     from chaosblink.platforms import Target
     from chaosblink.platforms.hosts.server import HostedServer
@@ -17,15 +21,15 @@ if TYPE_CHECKING:
 
 
 class ServerFault:
-    """A subclass says how it hits and what that leaves. The place undoes it, and finds its traces.
+    """A fault that implements `hit`, and declares in `leaves` what must be undone afterwards.
 
-    The methods from `inject` on serve processes on this machine. On hosts, the driver wraps the class instead.
+    The methods from `inject` on are for processes on this machine. On hosts, `injection/hosted` wraps the class.
     """
 
     needs = Needs.PROCESSES
     name: str
     traits: Traits
-    leaves: tuple[Left, ...]
+    leaves: tuple[Leftover, ...]
     """What its verbs leave behind, in the order of the undo."""
     stays_down = False
     """Whether a dead victim starts again only when the fault ends."""
@@ -33,7 +37,7 @@ class ServerFault:
     """Whether a run in a cluster calls `check_clients` when the agents have answered."""
     script = ""
     """Shell functions for the victim's network, or for its host."""
-    place: type[LocalVerbs] = LocalVerbs
+    verbs_class: type[LocalVerbs] = LocalVerbs
     """The verbs for processes on this machine; a driver may set a subclass."""
 
     def __init__(self, target: Any) -> None:
@@ -49,12 +53,16 @@ class ServerFault:
         raise NotImplementedError
 
     def variables(self, _victim: Victim) -> dict[str, object]:
-        """Return the variables of the scripts. `link_undo` and `link_traces` may name functions that end RULES."""
+        """Return the shell variables for `script`.
+
+        `link_undo` and `link_traces` may name the functions that remove the fault's packet filter rules and look for
+        them.
+        """
         return {}
 
     @classmethod
     def host_lacks(cls, _server: HostedServer) -> str:
-        """Return why a server outside a cluster does not allow the fault, apart from `builds_on`."""
+        """Return why a server outside a cluster does not allow the fault, apart from what its basic faults need."""
         return ""
 
     def check_victims(self, victims: list[Victim], selector: str) -> None:
@@ -68,7 +76,7 @@ class ServerFault:
         """Break every victim, and return once that is proven."""
         servers = self._servers(victims)
         self.prepare(servers)
-        servers.aim()
+        servers.just_before()
         asked = time.monotonic_ns()
         t0 = self.hit(servers).earliest
         proof = {"asked": asked, **servers.moments, **self.settings, "victims": servers.evidence}
@@ -87,4 +95,4 @@ class ServerFault:
         self._servers(victims).end_hold()
 
     def _servers(self, victims: list[Victim]) -> LocalVerbs:
-        return self.place(self._target, self, victims)
+        return self.verbs_class(self._target, self, victims)

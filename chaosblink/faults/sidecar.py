@@ -25,6 +25,7 @@ from chaosblink.system.environment import minimal
 READY_S = 20.0
 """Under load, every store writes to its disk many times within this time."""
 ENDS_S = 10.0
+"""Seconds that a sidecar gets to end after each signal."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,15 +60,15 @@ class Sidecar:
 
     def running(self, instance: Instance) -> dict[int, int]:
         """Return pid and start tick of this program beside an instance."""
-        found, signs = [], [f"/{Path(self.program).name}\0"]
+        pids, markers = [], [f"/{Path(self.program).name}\0"]
         if in_pod := self.target.kind == "node":  # there it belongs to the agent, and not to the server
-            signs.append(f"\0-Xfor={instance.name}\0")
+            markers.append(f"\0-Xfor={instance.name}\0")
         for pid in psutil.pids() if in_pod else self.target.processes(instance):
             with contextlib.suppress(OSError):
                 command = Path(f"/proc/{pid}/cmdline").read_bytes()
-                if all(sign.encode() in command for sign in signs):
-                    found.append(pid)
-        return processes.living(found)
+                if all(sign.encode() in command for sign in markers):
+                    pids.append(pid)
+        return processes.living(pids)
 
     def namespace(self, instance: Instance) -> int:
         """Return the inode of an instance's network namespace."""
@@ -82,7 +83,7 @@ class Sidecar:
 
     def _network(self, instance: Instance) -> Path:
         """Return a server's network namespace; FaultError if that is the machine's, which has other programs too."""
-        found = [Path(f"/proc/{pid}/ns/net") for pid in self.target.processes(instance)]
-        if not found or found[0].samefile("/proc/self/ns/net"):
+        namespaces = [Path(f"/proc/{pid}/ns/net") for pid in self.target.processes(instance)]
+        if not namespaces or namespaces[0].samefile("/proc/self/ns/net"):
             raise FaultError(f"{instance.name} is down, or has no network of its own")
-        return found[0]
+        return namespaces[0]

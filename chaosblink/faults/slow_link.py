@@ -1,4 +1,8 @@
-"""Delay: the packets that a server sends are late. Firewall rules choose them, and netem holds them back."""
+"""Delay: the packets that a server sends are late. Firewall rules choose them, and netem holds them back.
+
+`network.run` calls the shell functions of netem.sh in the victim's network. t0 is the moment from which the outage is
+measured.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from chaosblink.faults.effect import FaultError, Needs, Victim, whole_number
 from chaosblink.faults.links import FIRST_DROP_S
 from chaosblink.faults.local_network import ANSWER_S
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span, reworded
+from chaosblink.faults.verbs import Leftover, Servers, Span, reworded
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.hosts import rules
@@ -24,6 +28,7 @@ from chaosblink.recording.traits import Card, Traits
 from chaosblink.waiting import until
 
 LONGEST_MS = 2000
+"""The longest delay that the user may ask for."""
 
 
 class Delay(ServerFault):
@@ -31,7 +36,7 @@ class Delay(ServerFault):
 
     needs = Needs.NAMESPACES
     name = "delay"
-    leaves = (Left.RULES,)
+    leaves = (Leftover.RULES,)
     checks_clients = True
     script = script("netem")
     traits = Traits(
@@ -69,6 +74,7 @@ class Delay(ServerFault):
         return ""
 
     def check_victims(self, victims: list[Victim], selector: str) -> None:
+        """Raise FaultError if two victims share a machine, whose devices take only one qdisc."""
         if len({each.place["network"].get("id", each.instance) for each in victims}) < len(victims):
             raise FaultError(f"only one server of a machine can have a slow link at a time, and {selector} has several")
 
@@ -82,7 +88,7 @@ class Delay(ServerFault):
 
 
 def _handle(victim: Victim) -> str:
-    """Return the number of this fault's qdisc, so that its undo removes no other. The kernel counts from 8001."""
+    """Return the handle of this fault's qdisc, so that its undo removes no other. The kernel's own start at 8001."""
     return f"7{victim.place.get('token', 'cb0')[:3]}"
 
 

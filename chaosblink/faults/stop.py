@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left, Servers, Span
+from chaosblink.faults.verbs import Leftover, Servers, Span
 from chaosblink.recording.traits import Traits
 
 
@@ -11,7 +11,7 @@ class Stop(ServerFault):
     """An orderly shutdown without a restart."""
 
     name = "stop"
-    leaves = (Left.STOPPED,)
+    leaves = (Leftover.STOPPED,)
     stays_down = True
     traits = Traits(removes="server", builds_on=("stop",), basic=True)
 

@@ -1,4 +1,8 @@
-"""What the disk faults of all places share: the script that knows a product's files, and the words of an undo."""
+"""Runs the shell functions of the disk faults, and words their results for the user.
+
+The functions are in platforms/hosts/scripts/storage.sh, and a product may replace some. `plan_full_disk` prints which
+system calls and files need space. `recover` waits for a server after the fault, and prints its state.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ NOTES = {
 }
 """For the results of `recover` in the script, what the user is told."""
 _WITHIN_S = 90.0
-"""More than `recover` takes."""
+"""The timeout of a shell function in seconds, which is more than `recover` takes."""
 
 
 class Undone(NamedTuple):
@@ -43,6 +47,6 @@ def functions(component: str) -> str:
 
 def ask(component: str, pids: Iterable[int], command: str, **variables: object) -> str:
     """Run one of these functions for a server on this machine."""
-    own = assigned(roots=" ".join(map(str, pids)), **variables) + 'all_pids() { with_descendants "$roots"; }\n'
+    definitions = assigned(roots=" ".join(map(str, pids)), **variables) + 'all_pids() { with_descendants "$roots"; }\n'
     with Shell(Host()) as shell:
-        return shell.run(f"{script('timer')}{own}{functions(component)}{command} 2>/dev/null || :", _WITHIN_S)
+        return shell.run(f"{script('timer')}{definitions}{functions(component)}{command} 2>/dev/null || :", _WITHIN_S)

@@ -1,4 +1,8 @@
-"""Switchover: ask a leader to hand over, as before maintenance. It keeps running and follows its successor."""
+"""Switchover: ask a leader to hand over, as before maintenance. It keeps running and follows its successor.
+
+A component's `hand_over` setting says how: by a signal or by a command. t0 is the moment from which the outage is
+measured.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from chaosblink.system import processes
 SIGNAL = "SIGUSR1"
 """As a description's `hand_over`: the leader's main process hands over when it gets this signal."""
 ENDS_WITHIN_S = 120.0
+"""Seconds after which a `hand_over` command counts as failed."""
 
 
 def way_to_hand_over(target: Target, component: str) -> str:
@@ -47,7 +52,7 @@ class Switchover(LeaderChange):
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Ask every victim to hand over. The caller checks which server leads afterwards."""
-        proofs = []
+        proofs: list[dict[str, Any]] = []
         for victim in victims:
             with processes.held({victim.pid: victim.processes[victim.pid]}) as handles:
                 if not handles:
@@ -55,7 +60,7 @@ class Switchover(LeaderChange):
                 signalled = time.monotonic_ns()
                 processes.send(handles, signal.SIGUSR1)
             proofs.append({"instance": victim.instance, "pid": victim.pid, "signalled": signalled})
-        return Effect("switchover", victims, min(int(str(proof["signalled"])) for proof in proofs), {"victims": proofs})
+        return Effect("switchover", victims, min(proof["signalled"] for proof in proofs), {"victims": proofs})
 
 
 class ByCommand(LeaderChange):
@@ -68,9 +73,9 @@ class ByCommand(LeaderChange):
         from chaosblink import components  # an agent needs none
 
         [victim] = victims
-        kind = victim.place["component"]
-        component = components.of(self._target, kind)
-        command = way_to_hand_over(self._target, kind)
+        name = victim.place["component"]
+        component = components.of(self._target, name)
+        command = way_to_hand_over(self._target, name)
         leader = next(each for each in component.instances() if each.name == victim.instance)
         follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))
         words = [word.replace("{leader}", leader.name).replace("{follower}", follower) for word in shlex.split(command)]

@@ -1,7 +1,8 @@
-"""The verbs that every place offers to a fault: signal or trace a server, filter its packets, or run a script there.
+"""The operations from which a `ServerFault` is built: signal or trace a server, filter its packets, or run a script.
 
-`_nearby` implements them for processes on this machine, which includes an agent's pods. `injection/_hosted` implements
-them with a shell on each victim's host.
+They are called verbs, and let one fault work in every place. `local_verbs` implements them for processes on this
+machine, which includes the pods on a node agent's node. `injection/hosted` implements them with a shell on each
+victim's host. Each verb adds its evidence to the proof, the JSON that shows that the fault took effect.
 """
 
 from __future__ import annotations
@@ -16,11 +17,15 @@ from chaosblink.platforms.hosts.rules import Direction
 from chaosblink.waiting import Timeout, until
 
 NOT_CONNECTED = "has no direct connection to a follower; replication through a proxy or NAT cannot be held back"
+"""The rest of a sentence about a server that cannot be hit, like `NO_FILES`."""
 NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
 
 
-class Left(Enum):
-    """What verbs leave behind. Each place undoes these; on a host, the value ends the names of two shell functions."""
+class Leftover(Enum):
+    """A state that a verb leaves behind, and that the undo must remove.
+
+    On a host, the shell functions `undo_VALUE` and `left_VALUE` remove it and look for it.
+    """
 
     PARTITION = "isolate"
     RULES = "link"
@@ -45,7 +50,7 @@ class FaultDescription(Protocol):
     script: str
 
     @property
-    def leaves(self) -> tuple[Left, ...]: ...
+    def leaves(self) -> tuple[Leftover, ...]: ...
 
     def variables(self, victim: Victim, /) -> dict[str, object]: ...
 
@@ -87,10 +92,10 @@ class Servers(Protocol):
         """The network of each victim."""
 
     def halt(self) -> None:
-        """Tell every process to stand still, without waiting for it. Leaves FROZEN."""
+        """Send SIGSTOP to every process, without waiting for the effect. Leaves FROZEN."""
 
     def freeze(self) -> Span:
-        """Return once every process stands still. Leaves FROZEN."""
+        """Send SIGSTOP, and return once every process has stopped. Leaves FROZEN."""
 
     def kill(self) -> Span:
         """Return once SIGKILL has ended every process. Leaves DEAD."""
@@ -99,13 +104,14 @@ class Servers(Protocol):
         """Shut the servers down in order, and keep them down. Leaves STOPPED."""
 
     def trace(self) -> Span:
-        """Apply the variable `injection` to the system `calls`, and return once one was hit. Leaves TRACED.
+        """Attach strace so that it fails or delays system calls, and return once one was hit. Leaves TRACED.
 
-        Without `calls`, the server's product says which calls and files need space.
+        The fault's variables `calls` and `injection` are strace's arguments. If `calls` is empty, the server's product
+        says which calls and files need space.
         """
 
     def check_clients(self) -> None:
-        """Call the fault's `check_clients`, if the run's clients may reach the servers by a detour."""
+        """Call the fault's `check_clients` if a tunnel or forwarder may let the run's clients bypass the fault."""
 
 
 def first_drop(name: str, count: Callable[[], int | None], after: int, within: float, every: float) -> dict[str, int]:
@@ -113,18 +119,18 @@ def first_drop(name: str, count: Callable[[], int | None], after: int, within: f
 
     def dropped() -> int:
         nonlocal after
-        question = time.monotonic_ns()
-        if not (found := count() or 0):
-            after = question
-        return found
+        asked_at = time.monotonic_ns()
+        if not (packets := count() or 0):
+            after = asked_at
+        return packets
 
     try:
-        found = until(dropped, within, f"a packet of {name} is dropped", every=every)
+        packets = until(dropped, within, f"a packet of {name} is dropped", every=every)
     except Timeout as timeout:
         raise FaultError(str(timeout)) from None
-    return {"dropped": found, "first_drop_after": after, "first_drop_before": time.monotonic_ns()}
+    return {"dropped": packets, "first_drop_after": after, "first_drop_before": time.monotonic_ns()}
 
 
 def reworded(why: str, basic: str, name: str) -> str:
-    """Return the refusal of a basic fault as that of a fault that builds on it."""
+    """Replace the name of the `basic` fault at the start of its refusal with `name`, a fault that builds on it."""
     return name + why.removeprefix(basic) if why.startswith(basic) else why

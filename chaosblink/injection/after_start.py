@@ -1,4 +1,7 @@
-"""Helps a server that the suite has started again: runs the entry's `after_start`, or says why the start has failed.
+"""Runs the user's `after_start` command for a server that has restarted, for example to unseal it.
+
+The command comes from the server's entry in the platform file. For a container or machine it runs on this machine, and
+for a pod in the server's container. If a start fails, the end of the server's log is shown instead.
 
 A failure here is told to the user and decides nothing. The round goes on, and sees whether the server returns.
 """
@@ -41,11 +44,12 @@ WITHIN_S = 45.0
 KEY = re.compile(r"(?=[\w+/=.-]*\d)(?<![\w+/=.-])(?!/\w+/)[\w+/=.-]{24,}")
 """A long word with a digit that is no path: it may be a key or a token."""
 KEY_VARIABLE = re.compile("(?i)key|share|pass|secret|token")
+"""Matches the names of environment variables whose values are removed from any output."""
 
 
 @contextmanager
 def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
-    """Surround the start of a victim."""
+    """Surround the restart of a victim on a host: run `after_start` afterwards, or report why the start failed."""
     server = server_of(victim.place["server"], victim.place["entry"])
     try:
         yield
@@ -55,25 +59,25 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
     done = target.state / "faults" / f"helped-{victim.place['token']}"
     if AFTER_START in server.entry and not done.exists():  # a kill is undone twice if the victim restarts at once
         for instance in (each for each in target.instances() if each.name == victim.instance):
-            if why := _run(server, instance):
-                tell_user(f"{AFTER_START} of {victim.instance} has failed: {discreet(why, target)}")
+            if why := _run_here(server, instance):
+                tell_user(f"{AFTER_START} of {victim.instance} has failed: {redacted_tail(why, target)}")
         done.touch()
 
 
 @contextmanager
 def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
     """Help each server whose container starts during a round. A kubelet or a controller decides when that is."""
-    if not (kinds := _kinds_in_pods(target)):
+    if not (components := _components_to_help(target)):
         yield
         return
-    seen = {target.lifetime(each) for kind in kinds for each in target.instances(kind)}
+    seen = {target.lifetime(each) for component in components for each in target.instances(component)}
 
     def help_one(instance: Instance) -> None:
-        if text := _help_pod(target, instance):
+        if text := _run_in_pod(target, instance):
             write_lines(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
 
     def look() -> None:
-        for instance in (each for kind in kinds for each in target.instances(kind)):
+        for instance in (each for component in components for each in target.instances(component)):
             if (life := target.lifetime(instance)) and life not in seen:
                 seen.add(life)
                 threading.Thread(target=help_one, args=[instance], daemon=True).start()
@@ -84,22 +88,22 @@ def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
 
 def after_undo(target: object, entry: Entry) -> None:
     """Help the pods that a fault has restarted, if no round attends to them, as in a rollback."""
-    if ROUND in os.environ or not isinstance(target, FileTarget) or not (kinds := _kinds_in_pods(target)):
+    if ROUND in os.environ or not isinstance(target, FileTarget) or not (components := _components_to_help(target)):
         return
     hit = {victim.instance for victim in entry.victims}
     began = datetime.datetime.fromisoformat(entry.wall).timestamp() if entry.wall else 0
     with suppress(PlatformError, Timeout):
-        for instance in (each for kind in kinds for each in target.instances(kind) if each.name in hit):
+        for instance in (each for component in components for each in target.instances(component) if each.name in hit):
             life = until(partial(target.lifetime, instance), WITHIN_S, f"{instance.name} runs", every=0.5)
-            if life and life.started >= began and (text := _help_pod(target, instance)):
+            if life and life.started >= began and (text := _run_in_pod(target, instance)):
                 tell_user(text)
 
 
-def _kinds_in_pods(target: FileTarget) -> list[str]:
-    return [kind for kind, part in target.parts.items() if AFTER_START in part.written and part.namespace]
+def _components_to_help(target: FileTarget) -> list[str]:
+    return [component for component, part in target.parts.items() if AFTER_START in part.written and part.namespace]
 
 
-def _help_pod(target: Any, instance: Instance) -> str:
+def _run_in_pod(target: Any, instance: Instance) -> str:
     """Run the command in a server's container, once in each of its lives; return a line for the user, or nothing."""
     done = target.state / "faults" / f"helped-{zlib.crc32(repr(target.lifetime(instance)).encode()):08x}"
     done.parent.mkdir(exist_ok=True)
@@ -108,16 +112,16 @@ def _help_pod(target: Any, instance: Instance) -> str:
     except FileExistsError:
         return ""
     part, service = target.parts[instance.component], target.services().get(instance.component)
-    words, typed = _words(part.written[AFTER_START], instance.name, instance), b""
+    words, stdin = _words(part.written[AFTER_START], instance.name, instance), b""
     if service and AFTER_START_INPUT in service.files:
-        typed = f"{service.value(AFTER_START_INPUT)}\n".encode()
-        words = ["sh", "-c", f'head -c {len(typed)} | "$@"', "sh", *words]  # the API cannot close a command's input
+        stdin = f"{service.value(AFTER_START_INPUT)}\n".encode()
+        words = ["sh", "-c", f'head -c {len(stdin)} | "$@"', "sh", *words]  # the API cannot close a command's input
     why = ""
 
     def succeeds() -> bool:
         nonlocal why
         try:
-            target.output_of(instance, words, typed, WITHIN_S)
+            target.output_of(instance, words, stdin, WITHIN_S)
         except PlatformError as error:
             why = str(error)
             return False
@@ -126,7 +130,7 @@ def _help_pod(target: Any, instance: Instance) -> str:
     with suppress(Timeout):
         until(succeeds, WITHIN_S, f"{AFTER_START} succeeds", every=0.5)
         return f"the suite has helped {instance.name} with {AFTER_START}"
-    return f"{AFTER_START} of {instance.name} has failed: {discreet(why, target)}"
+    return f"{AFTER_START} of {instance.name} has failed: {redacted_tail(why, target)}"
 
 
 def _words(command: str, name: str, instance: Instance) -> list[str]:
@@ -134,17 +138,17 @@ def _words(command: str, name: str, instance: Instance) -> list[str]:
     return [each.replace("{name}", name).replace("{address}", address) for each in shlex.split(command)]
 
 
-def last_words_of_the_dead(target: Target, kind: str) -> Iterator[str]:
+def last_words_of_the_dead(target: Target, component: str) -> Iterator[str]:
     """Yield the end of the log of each server of this kind that does not run."""
     if not isinstance(target, HostsTarget):
         return
-    for name, (its_kind, server) in target.servers.items():
+    for name, (its_component, server) in target.servers.items():
         with suppress(PlatformError):
-            if its_kind == kind and not server.lifetime():
+            if its_component == component and not server.lifetime():
                 yield "; ".join(filter(None, (f"{name} is down", _last_words(server, target))))
 
 
-def _run(server: HostedServer, instance: Instance) -> str:
+def _run_here(server: HostedServer, instance: Instance) -> str:
     """Run the command on this machine with the user's environment; return why it has failed, or nothing."""
     words, why = _words(server.entry[AFTER_START], server.short_name, instance), ""
 
@@ -179,12 +183,12 @@ def _run(server: HostedServer, instance: Instance) -> str:
 
 def _last_words(server: HostedServer, target: HostsTarget) -> str:
     with suppress(PlatformError):
-        if said := server.shell.run("if has last_output; then last_output; fi"):
-            return f"its last output was: {discreet(said, target)}"
+        if output := server.shell.run("if has last_output; then last_output; fi"):
+            return f"its last output was: {redacted_tail(output, target)}"
     return ""
 
 
-def discreet(output: str, target: FileTarget) -> str:
+def redacted_tail(output: str, target: FileTarget) -> str:
     """Return the end of a program's output without the accounts' secrets, and without anything that may be a key."""
     for secret in sorted(_secrets(target), key=len, reverse=True):
         output = output.replace(secret, LEFT_OUT) if len(secret) >= SHORTEST else output
@@ -192,12 +196,12 @@ def discreet(output: str, target: FileTarget) -> str:
 
 
 def _secrets(target: FileTarget) -> Iterable[str]:
-    found = [
+    secrets = [
         word for name, value in environment.of_caller().items() if KEY_VARIABLE.search(name) for word in value.split()
     ]
     with suppress(PlatformError, OSError):  # the accounts may be in the container that is down
-        found += [service.value(name) for service in target.services().values() for name in service.files]
-    return [*found, *(line for secret in found for line in secret.splitlines())]
+        secrets += [service.value(name) for service in target.services().values() for name in service.files]
+    return [*secrets, *(line for secret in secrets for line in secret.splitlines())]
 
 
 def tell_user(text: str) -> None:

@@ -1,7 +1,10 @@
-"""Give the arguments of actions and probes the types of their signatures, and refuse doubtful ones before any fault.
+"""Converts the arguments of our Chaos Toolkit actions and probes to the types in their signatures.
 
 A value from `--var`, from the environment or in quotes arrives as text. An argument is a duration if its name says so:
 `ttl`, `within`, `seconds` or `*_s`, and `ms` or `*_ms`.
+
+`convert_calls` converts them at each call. `prepare` checks a whole experiment beforehand, so that a bad value is
+refused before any fault.
 """
 
 from __future__ import annotations
@@ -27,13 +30,17 @@ from chaosblink.system.schemas import did_you_mean
 OURS = "chaosblink."
 """Prefix of the modules whose functions are checked."""
 ABOVE_ZERO, NOT_NEGATIVE = ("ttl", "times"), ("within",)
+"""The arguments that must be above zero, and those that must not be negative."""
 TIMEOUT = ("timeout",)
 LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
 """Arguments whose limits the class of a fault checks when it is created."""
 
 
 def add_activities(module: dict[str, Any], group: str) -> None:
-    """Give a module an `__all__`: its own public functions, and those of other names in that of each entry point."""
+    """Set a module's `__all__` to its own public functions and those that the plug-ins of this entry point group add.
+
+    `module` is its `globals()`. A plug-in cannot replace a name that exists already.
+    """
     own = [name for name, each in module.items() if getattr(each, "__module__", None) == module["__name__"]]
     module["__all__"] = sorted(name for name in own if not name.startswith("_"))
     for plugin in plugins.every(group).values():
@@ -67,22 +74,25 @@ def _signature(function: Callable[..., Any]) -> inspect.Signature:
 
 def converted(function: Callable[..., Any], values: dict[str, Any]) -> dict[str, Any]:
     """Return those arguments that the function has, each with its type; PlatformError for a doubtful one."""
-    found = {}
+    typed = {}
     for name, parameter in _signature(function).parameters.items():
         if name not in values or (values[name] is None and parameter.default in (None, False, "")):
             continue
         try:
-            found[name] = _as(parameter.annotation, name, values[name])
+            typed[name] = _as_type(parameter.annotation, name, values[name])
         except ValueError as wanted:
             raise PlatformError(f"{name} takes {wanted}, not {values[name]!r}") from None
-    return found
+    return typed
 
 
-def _as(kind: Any, name: str, value: Any) -> Any:
+def _as_type(annotation: Any, name: str, value: Any) -> Any:
     """Return a value as this type; ValueError names what the type takes."""
-    origin, inner = get_origin(kind) or kind, [each for each in get_args(kind) if each is not NoneType]
+    origin, inner = (
+        get_origin(annotation) or annotation,
+        [each for each in get_args(annotation) if each is not NoneType],
+    )
     if origin in (Union, UnionType):
-        return _as(inner[0], name, value) if len(inner) == 1 and value is not None else value
+        return _as_type(inner[0], name, value) if len(inner) == 1 and value is not None else value
     if origin is Literal:
         if str(value) not in (choices := {str(each): each for each in inner}):
             raise ValueError(" or ".join(choices))
@@ -91,32 +101,32 @@ def _as(kind: Any, name: str, value: Any) -> Any:
         items = [each.strip() for each in value.split(",")] if isinstance(value, str) else value
         if not isinstance(items, list | tuple):
             raise ValueError("a list")
-        return [_as(inner[0], name, each) for each in items]
+        return [_as_type(inner[0], name, each) for each in items]
     if origin is dict and inner:
         if not isinstance(value, dict):
             raise ValueError("a mapping, as in {key: value}")
-        return {str(key): _as(inner[1], name, each) for key, each in value.items()}
-    if kind is str:
+        return {str(key): _as_type(inner[1], name, each) for key, each in value.items()}
+    if annotation is str:
         if not isinstance(value, str | int | float):
             raise ValueError("text")
         return str(value).lower() if isinstance(value, bool) else str(value)
-    if kind is bool:
+    if annotation is bool:
         return scalars.switch(value)
-    return _number(name, value, whole=kind is int) if kind in (int, float) else value
+    return _number(name, value, whole=annotation is int) if annotation in (int, float) else value
 
 
 def _number(name: str, value: Any, whole: bool) -> float:
     last = name.rpartition("_")[2]
     if last in ("ttl", "within", "seconds", "s", "ms"):
-        found = (scalars.whole_duration if whole else scalars.duration)(value, "ms" if last == "ms" else "s")
+        number = (scalars.whole_duration if whole else scalars.duration)(value, "ms" if last == "ms" else "s")
     else:
         text = str(value).removesuffix("%") if name == "percent" else value
-        found = scalars.whole(text) if whole else scalars.number(text)
-    if name in ABOVE_ZERO and found <= 0:
+        number = scalars.whole(text) if whole else scalars.number(text)
+    if name in ABOVE_ZERO and number <= 0:
         raise ValueError("more than 0")
-    if name in NOT_NEGATIVE and found < 0:
+    if name in NOT_NEGATIVE and number < 0:
         raise ValueError("0 or more")
-    return found
+    return number
 
 
 def prepare(experiment: dict[str, Any], configuration: dict[str, Any], later: Collection[str] = ()) -> None:
@@ -131,10 +141,9 @@ def prepare(experiment: dict[str, Any], configuration: dict[str, Any], later: Co
     for step in _steps(experiment):
         provider = step.get("provider") or {}
         try:
-            for place, names in ((step.get("pauses") or {}, ("before", "after")), (step, TIMEOUT), (provider, TIMEOUT)):
-                times = {name: place[name] for name in names if isinstance(place.get(name), str | int | float)}
-                for name, value in _known(times, configuration, later).items():
-                    place[name] = _time(name, value)
+            _convert_times(step.get("pauses") or {}, ("before", "after"), configuration, later)
+            _convert_times(step, TIMEOUT, configuration, later)
+            _convert_times(provider, TIMEOUT, configuration, later)
             if str(provider.get("module")).startswith(OURS):
                 _prepare_call(provider, configuration, later)
         except PlatformError as error:
@@ -147,9 +156,11 @@ def _steps(experiment: dict[str, Any]) -> Iterator[dict[str, Any]]:
     yield from experiment.get("rollbacks") or ()
 
 
-def _known(values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> dict[str, Any]:
+def _with_references_replaced(
+    values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]
+) -> dict[str, Any]:
     """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
-    found: dict[str, Any] = {}
+    resolved: dict[str, Any] = {}
     for name, value in values.items():
         missing = [each for each in Template(str(value)).get_identifiers() if each not in configuration]
         if unset := [each for each in missing if each not in later and f"${{{each}}}" in str(value)]:
@@ -157,8 +168,17 @@ def _known(values: dict[str, Any], configuration: dict[str, Any], later: Collect
                 f"{name}: {unset[0]} has no value: add it to `configuration`, or use --var {unset[0]}=..."
             )
         if not missing:
-            found |= substitute({name: value}, configuration, None)
-    return found
+            resolved |= substitute({name: value}, configuration, None)
+    return resolved
+
+
+def _convert_times(
+    mapping: dict[str, Any], keys: tuple[str, ...], configuration: dict[str, Any], later: Collection[str]
+) -> None:
+    """Replace the durations under these keys with seconds."""
+    times = {key: mapping[key] for key in keys if isinstance(mapping.get(key), str | int | float)}
+    for key, value in _with_references_replaced(times, configuration, later).items():
+        mapping[key] = _time(key, value)
 
 
 def _time(name: str, value: Any) -> float:
@@ -176,9 +196,9 @@ def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later
     except (ImportError, AttributeError):
         return  # the toolkit's validation names it
     passed = provider.get("arguments") or {}
-    found = converted(function, _known(passed, configuration, later))
-    passed.update({name: value for name, value in found.items() if isinstance(value, int | float)})
-    if why := _impossible(provider["func"].replace("_", "-"), found):
+    typed = converted(function, _with_references_replaced(passed, configuration, later))
+    passed.update({name: value for name, value in typed.items() if isinstance(value, int | float)})
+    if why := _impossible(provider["func"].replace("_", "-"), typed):
         raise PlatformError(why)
 
 
@@ -193,14 +213,23 @@ def _impossible(fault: str, passed: dict[str, Any]) -> str:
             return f"no component {name!r}{hint}"
         if fault == "becomes-led" and not components.KNOWN[name].leading:
             return f"{name} has no leader"
-    parts = selectors.PATTERN.fullmatch(victim := passed.get("victim", ""))
-    if not parts or not (kind := components.KNOWN.get(parts["component"])):
+    return _impossible_victim(fault, passed.get("victim", ""))
+
+
+def _impossible_victim(fault: str, victim: str) -> str:
+    """Return why a selector such as `vault/leader` can never match; empty if it may."""
+    parts = selectors.PATTERN.fullmatch(victim)
+    if not parts or not (server_class := components.KNOWN.get(parts["component"])):
         return ""
-    if parts["set"] and not (kind.has_sets and int(parts["set"])):
-        return f"{victim}: {'sets are counted from 1' if kind.has_sets else f'{kind.name} has no sets'}"
-    if parts["role"] == kind.leading and int(parts["count"] or 1) > 1 and (parts["set"] or not kind.has_sets):
-        return f"{victim}: there is only one {kind.leading}"
-    if fault == "switchover" and parts["role"] != kind.leading:
+    if parts["set"] and not (server_class.has_sets and int(parts["set"])):
+        return f"{victim}: {'sets are counted from 1' if server_class.has_sets else f'{server_class.name} has no sets'}"
+    if (
+        parts["role"] == server_class.leading
+        and int(parts["count"] or 1) > 1
+        and (parts["set"] or not server_class.has_sets)
+    ):
+        return f"{victim}: there is only one {server_class.leading}"
+    if fault == "switchover" and parts["role"] != server_class.leading:
         leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
         return f"{victim} cannot hand over; choose from {leaders}"
     return ""

@@ -1,6 +1,7 @@
-"""The failover of a managed service: the user's command or the user starts it, and the endpoint must show its effect.
+"""The failover of a managed service, of which only the endpoint (its address) is within reach.
 
-It is dated from the command's start, because a provider may act at any moment after that.
+The user's command or the user starts it, and the fault is proven when another server answers at the endpoint. It is
+dated from the command's start, because a provider may act at any moment after that.
 """
 
 from __future__ import annotations
@@ -47,17 +48,17 @@ class Failover(LeaderChange):
     def inject(self, victims: list[Victim]) -> Effect:
         """Return once another server leads and the command has ended, or the endpoint has been down for too long."""
         [victim] = victims
-        kind, entry = victim.place["component"], victim.place["entry"]
+        component, entry = victim.place["component"], victim.place["entry"]
         within = scalars.whole_duration(entry.get(FAILOVER_WITHIN, WITHIN_S))
-        [endpoint] = self._target.instances(kind)
-        watch = _Watch(components.of(self._target, kind), endpoint, victim.place["leader"])
+        [endpoint] = self._target.instances(component)
+        watch = _Watch(components.of(self._target, component), endpoint, victim.place["leader"])
         if FAILOVER in entry:
             _run(shlex.split(entry[FAILOVER]), entry["directory"], watch, within)
         else:
             mark("mark", {"text": f"start the failover of {entry[ENDPOINT]} now, within {within} s", TO_USER: True})
             with suppress(Timeout):
                 until(watch.sees_successor, within, "another server leads", every=ASK_EVERY_S)
-        evidence = watch.evidence(within, scalars.whole_duration(self._target.parts[kind].back_within))
+        evidence = watch.evidence(within, scalars.whole_duration(self._target.parts[component].back_within))
         proof = {
             ENDPOINT: entry[ENDPOINT],
             "signalled": watch.began,
@@ -135,8 +136,8 @@ def _run(words: list[str], directory: str, watch: _Watch, within: int) -> None:
             until(done, within, "another server leads", every=ASK_EVERY_S)
         if code := process.poll():
             output.seek(0)
-            said = last_words(output.read().decode(errors="replace"))
-            raise FaultError(f"the command ended with exit code {code}" + (f": {said}" if said else ""))
+            message = last_words(output.read().decode(errors="replace"))
+            raise FaultError(f"the command ended with exit code {code}" + (f": {message}" if message else ""))
     if code is None:
         remedy = f"let it end, and raise {FAILOVER_WITHIN}"
         raise FaultError(f"the command still runs after {within} s (pid {process.pid}); {remedy}")

@@ -1,4 +1,8 @@
-"""Undoes faults, for the run, its guardian and the command line alike."""
+"""Undoes the faults in the journal, and proves that nothing of them remains.
+
+The run, `chaosblink rollback` and the guardian (which takes over if the run dies) all use these functions. The journal
+has one file for each fault. A fault's residue or traces are what remains of it, as lines for the user.
+"""
 
 from __future__ import annotations
 
@@ -32,27 +36,30 @@ _PODS_TAKE_LONGER = 4
 """A pod must be scheduled and run its init containers first, and after a node's fault many do so at once."""
 
 
-def undo(target: Platform, place: Path) -> str:
+def undo(target: Platform, entry_file: Path) -> str:
     """Revert one fault, prove that nothing is left and close its entry; returns one line on what was done.
 
     No error when it is already undone. FaultError when something is left; the entry then stays open.
     """
-    with journal.exclusive(place):
-        entry = journal.load(place)
+    with journal.exclusive(entry_file):
+        entry = journal.load(entry_file)
         if not entry.open:
             return f"{entry.title}: was already undone"
         notes: list[str] = []
-        left = _revert(target, entry, notes)
-        mark("fault", entry.label("residue" if left else "healed") | ({"left": left} if left else {}))
-        journal.update(place, status="failed" if left else "reverted", why="; ".join(left or notes))
-    if left:
-        raise FaultError(f"{entry.title}: something is left: {'; '.join(left)}")
+        remains = _revert(target, entry, notes)
+        mark("fault", entry.label("residue" if remains else "healed") | ({"left": remains} if remains else {}))
+        journal.update(entry_file, status="failed" if remains else "reverted", why="; ".join(remains or notes))
+    if remains:
+        raise FaultError(f"{entry.title}: something is left: {'; '.join(remains)}")
     return "; ".join([f"{entry.title}: undone, nothing is left", *notes])
 
 
-def end_hold(target: Platform, place: Path) -> None:
-    """End a fault's hold on its victims, if it has one; `undo` waits for their restart, and reports any failure."""
-    entry = journal.load(place)
+def end_hold(target: Platform, entry_file: Path) -> None:
+    """Let the kubelet restart victims that a fault holds down, without waiting for it.
+
+    `undo` waits for the restart later, and reports any failure.
+    """
+    entry = journal.load(entry_file)
     with suppress(PlatformError):
         if hasattr(fault := of(target, entry.fault, entry.arguments, entry.ttl), "end_hold"):
             fault.end_hold(entry.victims)
@@ -103,26 +110,26 @@ def undo_all(target: Platform, selector: str = "") -> list[str]:
 
     All are tried before the error is raised. With `selector` only those that were injected by it.
     """
-    done, left = [], []
-    for place in reversed(journal.open_faults(target)):
-        if selector and journal.load(place).selector != selector:
+    done, remains = [], []
+    for entry_file in reversed(journal.open_faults(target)):
+        if selector and journal.load(entry_file).selector != selector:
             continue
         try:
-            done.append(undo(target, place))
+            done.append(undo(target, entry_file))
         except FaultError as error:
-            left.append(str(error))
+            remains.append(str(error))
         except OSError as error:  # for example, the disk is too full to close the entry
-            left.append(f"{place.stem} may be undone, and {text_files.unwritten(place, error)}")
-    if left:
-        raise FaultError("; ".join(left))
+            remains.append(f"{entry_file.stem} may be undone, and {text_files.unwritten(entry_file, error)}")
+    if remains:
+        raise FaultError("; ".join(remains))
     return done
 
 
 def residue(target: Platform) -> list[str]:
     """Return the remains of all faults, one line each: open entries, and traces of closed ones."""
     lines = []
-    for place in sorted(journal.folder(target).glob("*.json")):
-        entry = journal.load(place)
+    for entry_file in sorted(journal.folder(target).glob("*.json")):
+        entry = journal.load(entry_file)
         if entry.open:
             lines.append(f"{entry.id} is still open ({entry.status})")
         lines.extend(f"{entry.id}: {line}" for line in traces(target, entry))

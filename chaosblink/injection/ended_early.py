@@ -1,4 +1,7 @@
-"""Notices a freeze or a network fault that something else has ended, such as a reload of the firewall."""
+"""Notices a freeze or a network fault that something else has ended, such as a reload of the firewall.
+
+The round's timeline gets an event `lapsed` for such a fault, because the round has then tested less than it should.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +23,14 @@ def record(target: Target, selector: str = "") -> None:
             continue
         with suppress(PlatformError):  # the undo reports a place that does not answer
             fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
-            if free := [each.instance for each in entry.victims if _is_free(target, fault, each)]:
-                journal.mark("fault", entry.label("lapsed") | {"victims": free})
+            if escaped := [each.instance for each in entry.victims if _has_escaped(target, fault, each)]:
+                journal.mark("fault", entry.label("lapsed") | {"victims": escaped})
 
 
-def _is_free(target: Target, fault: Fault, victim: Victim) -> bool:
-    """Return whether the victim's own life goes on without the fault. A restart is the platform's way to recover."""
-    if fault.holds(victim) if hasattr(fault, "holds") else fault.residue([victim]):
+def _has_escaped(target: Target, fault: Fault, victim: Victim) -> bool:
+    """Return whether the victim runs on without the fault. A restart does not count, because it is a recovery."""
+    still_in_place = fault.holds(victim) if hasattr(fault, "holds") else fault.residue([victim])
+    if still_in_place:
         return False
     with suppress(PlatformError):  # it is down
         selectors = [name_of(each) for each in target.instances() if each.name == victim.instance]

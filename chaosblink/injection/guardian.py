@@ -2,10 +2,13 @@
 
 It is a separate process next to a local run, part of the agent on a node, and the second container in a run's pod.
 After a run with a platform file, it also removes that run's secrets from the state folder.
+
+The faults are read from the journal, which has one file for each. A fault expires when its time to live has ended.
 """
 
 from __future__ import annotations
 
+import math
 import os
 import select
 import shutil
@@ -30,7 +33,9 @@ from chaosblink.waiting import Timeout, until
 
 PROGRAM: tuple[str, ...] = (sys.executable, "-P", "-m", "chaosblink.injection.guardian")
 ARMED = b"armed\n"
+"""What a new guardian prints once it watches."""
 ARMED_S = 30.0
+"""Seconds that a new guardian gets to print ARMED."""
 AGAIN_S = 5.0
 """Seconds between two attempts at a fault that could not be undone."""
 TRIES_S = 120.0
@@ -38,6 +43,7 @@ TRIES_S = 120.0
 POD_S = 80.0
 """Less than a pod's grace period, after which its second container is killed too."""
 AFTER_RUN = "--after-run"
+"""The argument that makes the guardian remove a run's secrets."""
 _UNLESS_TOLD = 'read -r _ || exec "$@"'
 """Runs its arguments if its input closes without a line. A sleeping shell costs far less than a sleeping Python."""
 
@@ -61,37 +67,38 @@ class Guardian:
         self._heard = time.monotonic()
 
     def undo_due(self) -> list[str]:
-        """Undo everything that is due and return one line each, including failures, which are retried."""
-        lines, silent = [], time.monotonic() - self._heard > self.CONTACT_S
-        due = [place for place in journal.open_faults(self) if silent or journal.load(place).due]
-        due = [place for place in due if time.monotonic() - self._tried.get(place, -9e9) >= AGAIN_S]
-        for place in due[1:]:  # no server stays held down while the guardian waits for another one's restart
+        """Undo every fault that is due, and return a line for each. A failed undo is retried at a later call."""
+        lines = []
+        silent = time.monotonic() - self._heard > self.CONTACT_S
+        due = [entry_file for entry_file in journal.open_faults(self) if silent or journal.load(entry_file).due]
+        due = [entry_file for entry_file in due if time.monotonic() - self._tried.get(entry_file, -math.inf) >= AGAIN_S]
+        for entry_file in due[1:]:  # no server stays held down while the guardian waits for another one's restart
             with suppress(PlatformError):
-                end_hold(self._opened(), place)
-        for place in due:
+                end_hold(self._opened(), entry_file)
+        for entry_file in due:
             try:
-                lines.append(undo(self._opened(), place))
+                lines.append(undo(self._opened(), entry_file))
             except PlatformError as error:
                 lines.append(f"not undone: {error}")
-            self._tried[place] = time.monotonic()
+            self._tried[entry_file] = time.monotonic()
         return lines
 
     def forget(self) -> None:
         """Remove closed entries, so that the journal does not grow for ever."""
-        for place in journal.folder(self).glob("*.json"):
-            if not journal.load(place).open:
-                for file in place.parent.glob(f"{place.stem}.*"):
+        for entry_file in journal.folder(self).glob("*.json"):
+            if not journal.load(entry_file).open:
+                for file in entry_file.parent.glob(f"{entry_file.stem}.*"):
                     file.unlink()
 
 
-def arm(place: Path, program: tuple[str, ...] = ()) -> None:
+def arm(entry_file: Path, program: tuple[str, ...] = ()) -> None:
     """Start a guardian for a journaled fault and return once it watches; FaultError when it does not.
 
     It is detached and has its own session, so that signals for the run do not reach it. `program` replaces `PROGRAM`.
     """
-    with place.with_suffix(".log").open("ab") as log:
+    with entry_file.with_suffix(".log").open("ab") as log:
         process = subprocess.Popen(
-            [*(program or PROGRAM), str(place)],
+            [*(program or PROGRAM), str(entry_file)],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=log,
@@ -105,22 +112,22 @@ def arm(place: Path, program: tuple[str, ...] = ()) -> None:
         process.kill()
     process.wait()
     if not armed:
-        raise FaultError(f"the guardian did not arm itself; see {place.with_suffix('.log')}")
+        raise FaultError(f"the guardian did not arm itself; see {entry_file.with_suffix('.log')}")
 
 
-def watch(place: Path, opened: Callable[[str], Platform] | None = None) -> None:
+def watch(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> None:
     """Detach, print `armed`, and undo what is due until this fault is closed or its platform is gone."""
-    entry = journal.load(place)
+    entry = journal.load(entry_file)
     if os.fork():
         os._exit(0)
     os.write(1, ARMED)
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
-    guardian = Guardian(place.parent.parent, lambda: (opened or open_target)(entry.platform), heard=float("inf"))
+    guardian = Guardian(entry_file.parent.parent, lambda: (opened or open_target)(entry.platform), heard=float("inf"))
 
     def over() -> bool:
         for line in guardian.undo_due():
             print(line, file=sys.stderr, flush=True)
-        return not place.exists() or not journal.load(place).open
+        return not entry_file.exists() or not journal.load(entry_file).open
 
     until(over, entry.left + TRIES_S, f"{entry.id} is undone", every=1.0)
 
@@ -154,7 +161,7 @@ def _open_for_s(state: Path) -> float:
     """Return for how many seconds a guardian may still try to undo a fault; 0 if none is open."""
     with suppress(FaultError, OSError):  # no guardian can read it either
         faults = journal.open_faults(SimpleNamespace(state=state))
-        return max((journal.load(place).left + TRIES_S for place in faults), default=0)
+        return max((journal.load(entry_file).left + TRIES_S for entry_file in faults), default=0)
     return 0
 
 
@@ -191,8 +198,10 @@ def main(*entry: str, opened: Callable[[str], Platform] | None = None) -> int:
     try:
         if AFTER_RUN in entry:
             _after_run(*map(Path, entry[1:]))
+        elif entry:
+            watch(Path(*entry), opened)
         else:
-            watch(Path(*entry), opened) if entry else outlive_the_run()
+            outlive_the_run()
     except (PlatformError, Timeout) as error:
         print(f"guardian: {error}", file=sys.stderr)
         return 1

@@ -1,6 +1,8 @@
-"""Faults in a cluster: an agent on each victim's node injects those of processes and packets, the API all others.
+"""Creates faults in a Kubernetes cluster, from the run's side.
 
-An agent's times become those of the run's clock.
+An agent is our privileged pod on each node. It injects the faults of processes and packets, which the run requests over
+HTTPS. All other faults use the API. An agent returns a proof (the evidence of the effect, as JSON) whose times are
+converted to the run's clock. t0 is the moment from which the outage is measured.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
 from chaosblink.faults.server_fault import ServerFault
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
-from chaosblink.faults.verbs import Left
+from chaosblink.faults.verbs import Leftover
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses
 from chaosblink.platforms import PlatformError
@@ -32,7 +34,8 @@ from chaosblink.waiting import until
 GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
 MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
 """Keys of a proof with a time of the agent's clock; `pids_gone_at` has one per process."""
-INJECTING_S, UNDOING_S = 60.0, 90.0
+ASKING_S, INJECTING_S, UNDOING_S = 10.0, 60.0, 90.0
+"""Seconds for which the run waits for an agent's answer to a question, an injection and an undo."""
 T = TypeVar("T")
 
 
@@ -47,61 +50,61 @@ class AgentFault:
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
-        instances, found = resolve(self._target, selector, seed), {}
+        instances, victims = resolve(self._target, selector, seed), {}
         for node in sorted({instance.node for instance in instances}):
             if not node:
                 raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
             pods = [self._target.pod_reference(instance) for instance in instances if instance.node == node]
             lives = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
             for pod, victim in zip(pods, map(journal.victim_of, lives), strict=True):
-                found[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
-        return [found[instance.name] for instance in instances]
+                victims[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
+        return [victims[instance.name] for instance in instances]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
-        peers = self._peers(victims) if Left.PARTITION in getattr(self._fault, "leaves", ()) else {}
+        peers = self._peers(victims) if Leftover.PARTITION in getattr(self._fault, "leaves", ()) else {}
         proxies = [] if self._arguments.get("clients", True) else self._proxies(victims)
 
-        def one(agent: Agent, own: list[Victim]) -> Reply:
+        def inject_on_node(agent: Agent, its_victims: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
             keep_contact(agent)
-            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
-            return agent.ask(self._name, self._body(own) | more, INJECTING_S)
+            details = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
+            return agent.ask(self._name, self._body(its_victims) | details, INJECTING_S)
 
-        replies = self._each_node(victims, one)
+        replies = self._each_node(victims, inject_on_node)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
         proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
         self._check_clients(victims)
         widest = max(reply.bracket_ns for reply in replies.values())
         entries = [entry for proof in proofs for entry in proof["victims"]]
-        whole = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
-        return Effect(self._name, victims, t0, {**proofs[0], **whole, "agents": list(replies)})
+        merged = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
+        return Effect(self._name, victims, t0, {**proofs[0], **merged, "agents": list(replies)})
 
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
         held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
         stays_down = traits.holds_down(self._name, self._arguments)
         escaped = self._restarted(held) if held and stays_down else []
-        self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
+        self._ask_agents("undo", effect.victims, UNDOING_S)
         if escaped:
             raise FaultError(f"{self._name}: {', '.join(escaped)} restarted although it should stay down")
 
     def restore(self, effect: Effect) -> storage.Undone:
         """Have every agent undo a disk fault, and return what they say about the victims."""
         asked = time.monotonic_ns()
-        replies = self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), 2 * UNDOING_S))
-        said = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
+        replies = self._ask_agents("undo", effect.victims, 2 * UNDOING_S)
+        reported = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
         possible = [note for victim in effect.victims for note in storage.notes(victim.instance, storage.NOTES)]
-        return storage.Undone(asked, [note for note in possible if note in said])
+        return storage.Undone(asked, [note for note in possible if note in reported])
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""
-        replies = self._each_node(victims, lambda agent, own: agent.ask("residue", self._body(own)))
+        replies = self._ask_agents("residue", victims, ASKING_S)
         return [line for reply in replies.values() for line in reply.result]
 
     def _restarted(self, victims: list[Victim]) -> list[str]:
         """End the hold and wait out the kubelet's back-off; return the victims that had restarted before."""
-        replies = self._each_node(victims, lambda agent, own: agent.ask("end-hold", self._body(own), UNDOING_S))
+        replies = self._ask_agents("end-hold", victims, UNDOING_S)
         until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
         return [name for reply in replies.values() for name in reply.result]
 
@@ -115,18 +118,21 @@ class AgentFault:
 
     def _proxies(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
-        kinds = {kind for kind, part in self._target.parts.items() if part.is_client}
-        names, everyone = {victim.instance for victim in victims}, self._target.instances() if kinds else []
-        kinds -= {each.component for each in everyone if each.name in names}
-        taken = {"", *(each.address for each in everyone if each.component not in kinds)}
-        return sorted({each.address for each in everyone} - taken)
+        client_components = {component for component, part in self._target.parts.items() if part.is_client}
+        if not client_components:
+            return []
+        instances = self._target.instances()
+        victim_names = {victim.instance for victim in victims}
+        client_components -= {each.component for each in instances if each.name in victim_names}
+        of_peers = {each.address for each in instances if each.component not in client_components}
+        return sorted({each.address for each in instances} - of_peers - {""})
 
     def _peers(self, victims: list[Victim]) -> Places:
         """Return the other servers of the victims' components, except those in the victims' own pods."""
-        names, everyone = {victim.instance for victim in victims}, self._target.instances()
-        hit = [each for each in everyone if each.name in names]
-        kinds, addresses = {each.component for each in hit}, {"", *(each.address for each in hit)}
-        peers = [each for each in everyone if each.component in kinds and each.address not in addresses]
+        names, instances = {victim.instance for victim in victims}, self._target.instances()
+        hit = [each for each in instances if each.name in names]
+        components, excluded = {each.component for each in hit}, {"", *(each.address for each in hit)}
+        peers = [each for each in instances if each.component in components and each.address not in excluded]
         return {each.name: (each.address, each.port) for each in peers}
 
     def _body(self, victims: list[Victim]) -> dict[str, Any]:
@@ -137,7 +143,12 @@ class AgentFault:
         nodes = sorted({victim.place["node"] for victim in victims})
         return {node: (self._target.agent(node), [v for v in victims if v.place["node"] == node]) for node in nodes}
 
+    def _ask_agents(self, verb: str, victims: list[Victim], within: float) -> dict[str, Reply]:
+        """Send each agent this request about its own victims."""
+        return self._each_node(victims, lambda agent, its_victims: agent.ask(verb, self._body(its_victims), within))
+
     def _each_node(self, victims: list[Victim], ask: Callable[[Agent, list[Victim]], T]) -> dict[str, T]:
+        """Call `ask` for all nodes at once, each with its agent and its victims, and return the results by node."""
         try:
             asked = self._by_node(victims)
             with ThreadPoolExecutor(max_workers=len(asked) or 1) as pool:
@@ -159,7 +170,7 @@ def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
 
 
 class ClusterDriver(faults.Driver):
-    """Faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
+    """Creates the faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
 
     def refusal(self, name: str) -> str:
         needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.of_agents()

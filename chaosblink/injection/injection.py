@@ -1,4 +1,8 @@
-"""Inject a fault: resolve the selector, write the journal, arm the guardian, inject and prove, or undo at once."""
+"""Injects a fault safely: finds its victims, writes the journal, starts a guardian, and only then breaks anything.
+
+A selector such as `vault/leader` names the victims. The journal lets any process undo the fault, and the guardian is
+the process that does so if the run dies. A fault that cannot prove its effect is undone at once.
+"""
 
 from __future__ import annotations
 
@@ -58,18 +62,18 @@ def victims_of(fault: Fault, target: Any, selector: str, seed: int | None = None
 
 def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None]) -> Effect:
     """Inject a journaled fault after `arm` has started its guardian; undo it before an error is raised."""
-    place = journal.path(target, entry.id)
-    arm(place)
+    entry_file = journal.path(target, entry.id)
+    arm(entry_file)
     try:
         fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
         traits = recording_traits.for_timeline(entry.fault)
-        with journal.exclusive(place):
+        with journal.exclusive(entry_file):
             mark("fault", entry.label("injecting"))
             with prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
-            journal.update(place, status="injected", t0=effect.t0, proof=effect.proof)
+            journal.update(entry_file, status="injected", t0=effect.t0, proof=effect.proof)
             mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)
     except (PlatformError, Timeout) as error:
-        journal.update(place, status="failed", why=str(error))
-        raise FaultError(f"{entry.fault}: {error} ({undo(target, place)})") from None
+        journal.update(entry_file, status="failed", why=str(error))
+        raise FaultError(f"{entry.fault}: {error} ({undo(target, entry_file)})") from None
     return replace(effect, id=entry.id, selector=entry.selector, arguments=entry.arguments)

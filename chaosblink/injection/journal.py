@@ -1,4 +1,10 @@
-"""Records of faults: the journal, which is on disk before anything is broken, and the round's timeline."""
+"""The journal of faults: one JSON file for each, which is on disk before anything is broken.
+
+With it, any process can undo a fault: the run itself, `chaosblink rollback`, or the guardian, which takes over when the
+run dies or the fault's time to live ends. An entry is open until the fault is proven undone.
+
+`mark` also records faults in the timeline of the current round, which is one execution of an experiment.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +29,9 @@ from chaosblink.system.redaction import COMMANDS, LEFT_OUT, redacted_values, wit
 from chaosblink.system.state import write_private
 
 ROUND = "CHAOSBLINK_ROUND"
+"""Environment variable: the folder of the current round; unset outside a round."""
 GO = "CHAOSBLINK_GO"
-"""Path of a file. In a round, an experiment starts its method once this file exists."""
+"""Environment variable: the path of a file. In a round, an experiment starts its method once this file exists."""
 TO_USER = "to_user"
 """The key that is true in a `mark` whose text the round prints at once."""
 
@@ -45,6 +52,7 @@ Status = Literal["planned", "injected", "reverted", "failed"]
 LOCK_S = 120.0
 """Longer than any injection or revert takes; if a lock is held longer, its holder hangs."""
 _PRIVATE = ".private"
+"""The suffix of the file beside an entry that holds its commands and secrets."""
 
 
 class Journaled(Protocol):
@@ -150,15 +158,16 @@ def plan(
 
 
 def path(target: Journaled, identity: str) -> Path:
+    """Return the file of the entry with this id."""
     return folder(target) / f"{identity}.json"
 
 
-def save(place: Path, entry: Entry) -> None:
+def save(entry_file: Path, entry: Entry) -> None:
     """Replace the entry's file in one step; on disk (file and directory) when this returns.
 
     The file has no command and no secret. A private file beside it has those, for as long as the fault is open.
     """
-    content, private = asdict(entry), place.with_suffix(_PRIVATE)
+    content, private = asdict(entry), entry_file.with_suffix(_PRIVATE)
     shown = content | {
         "arguments": redacted_values(entry.arguments),
         "victims": [each | {"place": _without_commands(each["place"])} for each in content["victims"]],
@@ -166,8 +175,8 @@ def save(place: Path, entry: Entry) -> None:
     hidden = {key: content[key] for key in shown if shown[key] != content[key]}
     if hidden and entry.open:
         _replace(private, json.dumps(hidden))
-    said = {key: json.loads(without_known(json.dumps(content[key]))) for key in ("why", "proof")}
-    _replace(place, json.dumps(shown | said, indent=1))
+    without_secrets = {key: json.loads(without_known(json.dumps(content[key]))) for key in ("why", "proof")}
+    _replace(entry_file, json.dumps(shown | without_secrets, indent=1))
     if not entry.open:
         private.unlink(missing_ok=True)
 
@@ -179,30 +188,30 @@ def _without_commands(place: dict[str, Any]) -> dict[str, Any]:
     return place | {"entry": redacted_values(entry) | commands} if entry else place
 
 
-def _replace(place: Path, text: str) -> None:
+def _replace(entry_file: Path, text: str) -> None:
     """Replace a file with one that only this user can read, and wait until it is on disk."""
-    write_private(draft := place.with_suffix(".draft"), text.encode())
+    write_private(draft := entry_file.with_suffix(".draft"), text.encode())
     with draft.open("rb") as file:
         os.fsync(file.fileno())
-    draft.replace(place)
-    directory = os.open(place.parent, os.O_RDONLY)
+    draft.replace(entry_file)
+    directory = os.open(entry_file.parent, os.O_RDONLY)
     try:
         os.fsync(directory)
     finally:
         os.close(directory)
 
 
-def load(place: Path) -> Entry:
+def load(entry_file: Path) -> Entry:
     """Return an entry from its file; FaultError when it cannot be read."""
     try:
-        content = json.loads(place.read_text(encoding="utf-8"))
-        text_files.check_format(content, Path(place.name))
+        content = json.loads(entry_file.read_text(encoding="utf-8"))
+        text_files.check_format(content, Path(entry_file.name))
         with suppress(FileNotFoundError):  # the fault is closed, has no secrets, or is from an earlier release
-            content |= json.loads(place.with_suffix(_PRIVATE).read_text(encoding="utf-8"))
+            content |= json.loads(entry_file.with_suffix(_PRIVATE).read_text(encoding="utf-8"))
         content["victims"] = [victim_of(victim) for victim in content["victims"]]
         return Entry(**content)
     except (OSError, ValueError, TypeError, KeyError) as error:
-        raise FaultError(f"{place} is not a readable fault: {error}") from None
+        raise FaultError(f"{entry_file} is not a readable fault: {error}") from None
 
 
 def victim_of(content: dict[str, Any]) -> Victim:
@@ -211,31 +220,35 @@ def victim_of(content: dict[str, Any]) -> Victim:
     return Victim(content["instance"], content["pid"], content["started"], ticks, content.get("place", {}))
 
 
-def update(place: Path, **changes: Any) -> Entry:
+def update(entry_file: Path, **changes: Any) -> Entry:
     """Change some fields of an entry on disk; hold `exclusive` around it."""
-    entry = replace(load(place), **changes)
-    save(place, entry)
+    entry = replace(load(entry_file), **changes)
+    save(entry_file, entry)
     return entry
 
 
 @contextmanager
-def exclusive(place: Path) -> Iterator[None]:
+def exclusive(entry_file: Path) -> Iterator[None]:
     """Lock a fault, so that run, guardian and rollback never inject or undo it at the same time."""
     try:
-        with filelock.FileLock(place.with_suffix(".lock"), timeout=LOCK_S):
+        with filelock.FileLock(entry_file.with_suffix(".lock"), timeout=LOCK_S):
             yield
     except filelock.Timeout:
-        raise FaultError(f"{place.stem} is held by another process for more than {LOCK_S:g} s") from None
+        raise FaultError(f"{entry_file.stem} is held by another process for more than {LOCK_S:g} s") from None
 
 
 def open_faults(target: Journaled) -> list[Path]:
     """Return the files of all faults that are not proven undone, oldest first."""
-    written = [(place, place.stat()) for place in folder(target).glob("*.json")]
+    written = [(entry_file, entry_file.stat()) for entry_file in folder(target).glob("*.json")]
     written.sort(key=lambda one: one[1].st_mtime_ns)
-    return [place for place, file in written if _is_open(place, (file.st_ino, file.st_mtime_ns, file.st_size))]
+    return [
+        entry_file
+        for entry_file, status in written
+        if _is_open(entry_file, (status.st_ino, status.st_mtime_ns, status.st_size))
+    ]
 
 
 @lru_cache(maxsize=1024)
-def _is_open(place: Path, _version: tuple[int, ...]) -> bool:
+def _is_open(entry_file: Path, _version: tuple[int, ...]) -> bool:
     """Read each version of an entry only once, because guardians look twice a second."""
-    return load(place).open
+    return load(entry_file).open

@@ -1,4 +1,9 @@
-"""The driver for containers, machines and processes."""
+"""The driver that creates faults for a platform file's containers, machines and processes.
+
+Each is a `HostedFault`, which acts through a shell on the victim's host. The engine's general faults (`ServerFault`)
+are wrapped to become one. A managed service allows only its failover. A refusal is a line that says why a fault is
+impossible, or empty if it is possible.
+"""
 
 from __future__ import annotations
 
@@ -27,15 +32,21 @@ class HostsDriver(faults.Driver):
     """Makes the faults of servers outside a cluster."""
 
     def refusal(self, name: str) -> str:
-        if self.target.parts.managed or (kind := _class_of(name)) is None:
+        if self.target.parts.managed or (fault_class := _class_of(name)) is None:
             return str(self.target.cannot(name))
-        return kind.builds_on and reworded(self.target.cannot(kind.builds_on), kind.builds_on, name)
+        return fault_class.builds_on and reworded(
+            self.target.cannot(fault_class.builds_on), fault_class.builds_on, name
+        )
 
     def refusal_for(self, name: str, component: str) -> str:
-        if (why := self.refusal(name)) or (kind := _class_of(name)) is None:
+        if (why := self.refusal(name)) or (fault_class := _class_of(name)) is None:
             return why
-        servers = {instance: server for instance, (of, server) in self.target.servers.items() if of == component}
-        why = next(filter(None, map(kind.refusal, servers.values())), "")
+        servers = {
+            instance: server
+            for instance, (its_component, server) in self.target.servers.items()
+            if its_component == component
+        }
+        why = next(filter(None, map(fault_class.refusal, servers.values())), "")
         return why or prompting.refusal(self.target, name, servers)
 
     def warnings(self) -> list[str]:
@@ -43,16 +54,16 @@ class HostsDriver(faults.Driver):
 
         A fault that needs a consent of its own is left out, because its trial may load kernel modules.
         """
-        stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
+        stores = [component for component, part in self.target.parts.items() if part.entry.has_data] or [""]
         names = [name for name in fault_names() if not traits.of(name).on_request]
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == FAILOVER and self.target.parts.managed:
             return faults.made(name, Failover, self.target, arguments)
-        if (kind := _class_of(name)) is None:
+        if (fault_class := _class_of(name)) is None:
             raise FaultError(self.target.cannot(name))
-        fault = faults.made(name, kind, self.target, arguments)
+        fault = faults.made(name, fault_class, self.target, arguments)
         assert isinstance(fault, HostedFault)
         fault.ttl = ttl
         return fault
@@ -64,10 +75,11 @@ def fault_names() -> list[str]:
 
 
 def _class_of(name: str) -> type[HostedFault] | None:
+    """Return the class that makes a fault on hosts; None if the fault is not possible there."""
     if name == Switchover.name:
         return Switchover
     if faults.needs(name) is Needs.HOSTS:
         return cast("type[HostedFault]", faults.class_of(name))
-    kind = faults.class_of(name) if faults.needs(name) else object
-    is_ours = kind.__module__.startswith("chaosblink.")  # a plug-in's subclass may do more than its `hit`
-    return wrapped(kind) if is_ours and issubclass(kind, ServerFault) else None
+    fault_class = faults.class_of(name) if faults.needs(name) else object
+    is_ours = fault_class.__module__.startswith("chaosblink.")  # a plug-in's subclass may do more than its `hit`
+    return wrapped(fault_class) if is_ours and issubclass(fault_class, ServerFault) else None

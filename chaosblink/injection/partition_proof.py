@@ -1,4 +1,9 @@
-"""Proves a partition outside a cluster: connections that worked before it fail, and the clients are on their side."""
+"""Proves a partition outside a cluster: connections that worked before it fail, and clients are on the right side.
+
+A route is a TCP connection that one server can open to another. The routes between the victim and its peers are tried
+before the partition and again afterwards, from inside each server's own network (a `NetworkView`). Routes that the
+partition spares on purpose are left out.
+"""
 
 from __future__ import annotations
 
@@ -15,18 +20,18 @@ from chaosblink.faults.isolate import check_answers
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import reach
 from chaosblink.platforms.hosts.client_side import ClientSide
-from chaosblink.platforms.hosts.reach import Station, Way
+from chaosblink.platforms.hosts.reach import NetworkView, Route
 from chaosblink.platforms.hosts.rules import Opening
 from chaosblink.platforms.hosts.target import HostsTarget
 
 TRIES = 3
-"""How often the ways are tried before the partition if none works, because a busy machine may miss one second."""
+"""How often the routes are tried before the partition if none works, because a busy machine may miss one second."""
 T = TypeVar("T")
 R = TypeVar("R")
 
 
 class PartitionProof:
-    """The ways between a victim and the other servers of the file that work before its partition."""
+    """The routes between a victim and the other servers of the file that work before its partition."""
 
     def __init__(
         self,
@@ -37,92 +42,106 @@ class PartitionProof:
         group: str,
         side: ClientSide | None = None,
     ) -> None:
-        """`clients` are cut off too, or not. `group` is the victim's control group, if the rules know it by that."""
+        """Find the routes of the victim `name` that work now; FaultError if none could prove the partition.
+
+        `clients` says whether the run's clients are cut off too, and `spared` are the packets that the rules let pass.
+        `group` is the victim's control group, if the rules match by that. `side` has the proxies that stay connected.
+        """
         self._target, self._clients, self._spared = target, clients, spared
         self._client_side = {"spared": side.spared if side else [], "clients_cut_off": side.cut_off if side else []}
-        self._stations: dict[str, Station] = {}
+        self._views: dict[str, NetworkView] = {}
         for each in target.instances():
             with suppress(PlatformError):  # a server that is no store need not let the suite into its network
-                self._stations[each.name] = reach.station(each, target.server(each), target.network(each.name))
-        self._victim = self._stations[name] = replace(self._stations[name], group=group)
-        peers = [each for each in self._stations.values() if self._is_apart(each)]
+                self._views[each.name] = reach.view_of(each, target.server(each), target.network(each.name))
+        self._victim = self._views[name] = replace(self._views[name], group=group)
+        peers = [each for each in self._views.values() if self._is_apart(each)]
         possible = self._possible(peers)
-        self._ways = next(filter(None, (self._working(possible) for _ in range(TRIES))), [])
-        kind = self._victim.instance.component
-        if not self._ways and components.KNOWN[kind].leading and any(one.instance.component == kind for one in peers):
+        self._routes = next(filter(None, (self._working(possible) for _ in range(TRIES))), [])
+        component = self._victim.instance.component
+        has_peers = any(one.instance.component == component for one in peers)
+        if not self._routes and components.KNOWN[component].leading and has_peers:
             why = "so nothing could show that a partition separates them"
             raise FaultError(f"no connection between {name} and its peers works before the partition, {why}")
 
-    def shown(self) -> dict[str, Any]:
+    def evidence(self) -> dict[str, Any]:
         """Return the evidence that the partition is what it says; FaultError with the cause if it is not."""
         instance = self._victim.instance
         with ThreadPoolExecutor(1) as beside:
             clients = beside.submit(self._check_clients, instance)
-            if still := self._working(self._ways, must_try=True):
+            if still := self._working(self._routes, must_try=True):
                 why = "" if self._clients else "; a peer must not come from the same address as this run's clients"
                 raise FaultError(f"{instance.name} is not cut off: {still[0]}{why}")
             clients.result()
-        failing = [f"{way.source} to {way.to} at {way.end.address} port {way.end.port}" for way in self._ways]
+        failing = [
+            f"{route.source} to {route.to} at {route.end.address} port {route.end.port}" for route in self._routes
+        ]
         return {"unreachable": failing, "serves_clients": not self._clients, **self._client_side}
 
-    def _is_apart(self, other: Station) -> bool:
+    def _is_apart(self, other: NetworkView) -> bool:
         """Return whether the partition separates a server from the victim; a machine keeps what runs on it."""
         victim = self._victim
         if victim.network.get("cuts") != "machine":
             return other is not victim
         return not other.shares_network(victim) and other.server.host.destination != victim.server.host.destination
 
-    def _possible(self, peers: list[Station]) -> list[Way]:
-        victim, found = self._victim, []
-        own, *theirs = _at_once(Station.connected_to, [victim, *peers])
+    def _possible(self, peers: list[NetworkView]) -> list[Route]:
+        """Return the routes between the victim and its peers, in both directions."""
+        victim, routes = self._victim, []
+        from_victim, *from_peers = _at_once(NetworkView.connected_to, [victim, *peers])
         others = [each.instance for each in peers]
-        for peer, connected in zip(peers, theirs, strict=True):
-            found += [*reach.ways(victim, peer, own), *reach.ways(peer, victim, connected)]
+        for peer, connected in zip(peers, from_peers, strict=True):
+            routes += [*reach.routes(victim, peer, from_victim), *reach.routes(peer, victim, connected)]
             if not self._clients:  # otherwise the port's forwarder accepts, although nothing gets through
-                found += reach.published_ways(peer, victim, connected, others)
-        return [way for way in found if not self._is_spared(way) and not self._floats(way)]
+                routes += reach.published_routes(peer, victim, connected, others)
+        return [route for route in routes if not self._is_spared(route) and not self._leads_to_floating_address(route)]
 
-    def _is_spared(self, way: Way) -> bool:
-        """Return whether it is a proxy's way, that of ssh through a peer, or that to a disk that a peer serves."""
-        if way.source in self._client_side["spared"]:
+    def _is_spared(self, route: Route) -> bool:
+        """Return whether it is a proxy's route, that of ssh through a peer, or that to a disk that a peer serves."""
+        if route.source in self._client_side["spared"]:
             return True
-        if way.source == self._victim.instance.name:
-            return any((each.address, each.far) == way.end for each in self._spared)
-        addresses = self._stations[way.source].addresses
-        return any(each.address in addresses and each.near == way.end.port for each in self._spared)
+        if route.source == self._victim.instance.name:
+            return any((each.address, each.far) == route.end for each in self._spared)
+        addresses = self._views[route.source].addresses
+        return any(each.address in addresses and each.near == route.end.port for each in self._spared)
 
-    def _floats(self, way: Way) -> bool:
+    def _leads_to_floating_address(self, route: Route) -> bool:
         """Return whether it leads to the applications' address, which another server may take over."""
         services = {host for service in self._target.services().values() for host, _ in service.entrances}
-        return way.end.address in services - {each.instance.address for each in self._stations.values()}
+        return route.end.address in services - {each.instance.address for each in self._views.values()}
 
-    def _working(self, ways: list[Way], must_try: bool = False) -> list[Way]:
-        """Return the ways that work now. A server that is down has none."""
+    def _working(self, routes: list[Route], must_try: bool = False) -> list[Route]:
+        """Return the routes that work now. A server that is down has none.
 
-        def from_one(source: str) -> list[Way]:
-            station, own = self._stations[source], [way for way in ways if way.source == source]
+        With `must_try`, PlatformError if the routes of a running server could not be tried.
+        """
+
+        def from_one(source: str) -> list[Route]:
+            view, from_here = self._views[source], [route for route in routes if route.source == source]
             try:
-                reached = station.reaches({way.end for way in own})
+                reached = view.reaches({route.end for route in from_here})
             except PlatformError:
-                if must_try and station.server.lifetime():
+                if must_try and view.server.lifetime():
                     raise
                 return []
-            return [way for way in own if way.end in reached]
+            return [route for route in from_here if route.end in reached]
 
-        return [way for found in _at_once(from_one, sorted({way.source for way in ways})) for way in found]
+        sources = sorted({route.source for route in routes})
+        return [route for working in _at_once(from_one, sources) for route in working]
 
     def _check_clients(self, instance: Instance) -> None:
         if instance.port:  # no client connects to a server that is no store
             (self._check_cut_off if self._clients else self._check_served)(instance)
 
     def _check_served(self, instance: Instance) -> None:
-        electors = {components.KNOWN[kind].elected_by for kind in self._target.parts}
+        """Raise FaultError unless the victim still answers the run's clients."""
+        electors = {components.KNOWN[component].elected_by for component in self._target.parts}
         if components.KNOWN[instance.component].leading or instance.component in electors:
             check_answers(self._target, instance)
         elif not _accepts(instance, 5):  # it may have no answer without the servers behind it
             raise FaultError(f"the partition also cuts {instance.name} off from the run's clients")
 
     def _check_cut_off(self, instance: Instance) -> None:
+        """Raise FaultError if the victim still answers the run's clients."""
         if _accepts(instance, 1) and components.of(self._target, instance.component).role(instance):
             why = "they seem to come from its own machine, as through a tunnel that ends there"
             raise FaultError(f"{instance.name} still answers the run's clients: {why}")

@@ -1,4 +1,8 @@
-"""Makes a server that rarely writes notice the start and the end of a full disk. This needs the run's accounts."""
+"""Makes a server that rarely writes notice the start and the end of a full disk.
+
+To prompt a server is to make it write now, for example by asking for a snapshot. Each product's `Disk` knows how. This
+needs the run's accounts, so a node's agent does not do it.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from chaosblink.recording import traits
 from chaosblink.waiting import Timeout, until
 
 EVERY_S = 0.5
+"""Seconds between two prompts."""
 NOTICES_S = 15.0
 """Seconds for which a server is still prompted after the undo."""
 

@@ -1,4 +1,9 @@
-"""Breaks a leader, and ends that fault or starts a second one when the failover reaches a stage."""
+"""Breaks a leader, and then ends that fault or starts a second one when the failover reaches a chosen stage.
+
+The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. The candidate is the
+server that is being promoted. An elector is a server of another component that decides about the failover. A `Sighting`
+records that a stage was seen.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,9 @@ from chaosblink.recording import traits
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
 REVERT = "revert"
+"""As `Staging.then`: end the first fault instead of starting a second one."""
 CANDIDATE, FOLLOWER = "candidate", "follower"
+"""The values of `Staging.whom`, the victim of the second fault."""
 WITHIN_S = 60.0
 """Seconds for a failover to reach its stage, and the longest delay: three times the longest promised failover."""
 
@@ -41,15 +48,16 @@ class Staging:
     def mistake(self) -> str:
         """Why this cannot work on any platform; empty if it can."""
         name, _, role = self.victim.partition("@")[0].partition("/")
-        kind = components.KNOWN.get(name)
-        if kind is None or not kind.leading or role != kind.leading:
+        server_class = components.KNOWN.get(name)
+        if server_class is None or not server_class.leading or role != server_class.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
         named = {self.fault} if self.then == REVERT else {self.fault, self.then}
-        able = named if all(map(_can_be_staged, named)) else [*filter(_can_be_staged, faults.names())]  # that is slow
+        # Listing all faults imports them, so that is done only for the error message.
+        stageable = named if all(map(_can_be_staged, named)) else [*filter(_can_be_staged, faults.names())]
         choices = {
-            "fault": [*able],
-            "stage": [*(kind.stages or [PROMOTING]), ELAPSED],
-            "then": [REVERT, *able],
+            "fault": [*stageable],
+            "stage": [*(server_class.stages or [PROMOTING]), ELAPSED],
+            "then": [REVERT, *stageable],
             "whom": [CANDIDATE, FOLLOWER],
         }
         for argument, known in choices.items():
@@ -125,6 +133,7 @@ def wait_until_due(sighting: Sighting, staging: Staging) -> int:
 
 
 def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: int) -> None:
+    """Add the stage and the reaction to the round's timeline. `due` and `done` are its planned and real times (ns)."""
     event = {
         "stage": staging.stage,
         "component": staging.victim.partition("/")[0],
@@ -145,9 +154,8 @@ def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sigh
     peers = peers_of(target, old)
     if len(peers) == 1 and DETECTED in seen:
         return seen[DETECTED].instance
-    others = (
-        [each for each in peers if not candidate or each.name != candidate.name]
-        if len(peers) > 1
-        else electors_of(target, old)
-    )
+    if len(peers) > 1:
+        others = [each for each in peers if not candidate or each.name != candidate.name]
+    else:
+        others = electors_of(target, old)
     return random.Random(os.environ.get(SEED, "1")).choice(others)

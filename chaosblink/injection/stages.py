@@ -1,4 +1,7 @@
-"""Follows a change of leader by the servers' roles: which servers can take over, and when one has."""
+"""Follows a change of leader by the servers' roles: which servers can take over, and when one has.
+
+A selector such as `vault/leader` names the leader. In a component with sets, each set has a leader of its own.
+"""
 
 from __future__ import annotations
 
@@ -43,18 +46,18 @@ def electors_of(target: Target, leader: Instance) -> list[Instance]:
 
 def promoted(target: Target, old: Instance, within: float) -> Sighting:
     """Wait until a peer answers as the leader, which needs no log; PlatformError if none does `within` seconds."""
-    asked = components.of(target, old.component)
+    component = components.of(target, old.component)
 
     def leader() -> Sighting | None:
         for each in peers_of(target, old):
-            if asked.role(each) == asked.leading:
-                return Sighting(PROMOTING, each, f"it answers as {asked.leading}", time.monotonic_ns())
+            if component.role(each) == component.leading:
+                return Sighting(PROMOTING, each, f"it answers as {component.leading}", time.monotonic_ns())
         return None
 
     missed = f"the failover did not reach the stage {PROMOTING}"
-    found = require(leader, within, f"{missed}: another server leads", every=0.05)
-    assert found
-    return found
+    sighting = require(leader, within, f"{missed}: another server leads", every=0.05)
+    assert sighting
+    return sighting
 
 
 def check_successor(target: Target, selector: str) -> None:

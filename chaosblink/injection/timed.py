@@ -1,4 +1,8 @@
-"""Faults whose second step must follow after a set time: a brief freeze, and a kill after replication has lagged."""
+"""Faults whose second step must follow after a set time: a brief freeze, and a kill after replication has lagged.
+
+A selector such as `vault/leader` names the victim. Each fault is written to the journal first, and a guardian process
+undoes it after `ttl` seconds if the run has died.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import name_of, resolve
 
 _SHORTEST_S, _LONGEST_S = 0.1, 60.0
+"""The limits of the argument `seconds`."""
 
 
 def pause_briefly(target: Target, selector: str, ttl: float, seconds: float) -> Effect:
@@ -28,7 +33,10 @@ def pause_briefly(target: Target, selector: str, ttl: float, seconds: float) -> 
 
 
 def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> Effect:
-    """Let a leader's followers lag, prove that, and kill it. The lag stays, or its kernel would deliver the rest."""
+    """Hold back a leader's replication for `seconds`, prove the lag, and kill the leader.
+
+    The packets stay blocked after the kill, because the leader's kernel would otherwise deliver them.
+    """
     _check_length(seconds)
     if why := faults.refusal("kill", target):
         raise FaultError(why)
@@ -37,13 +45,13 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
     if more or not followers or servers.role(leader) != servers.leading:
         raise FaultError(f"lag needs one leader that has followers, and {selector} is none")
     # A guardian takes seconds to start, which would add to the lag.
-    held = {"stays_down": True}
-    victims = victims_of(driver.of(target, "kill", held, ttl), target, name_of(leader))
-    kill = journal.plan(target, "kill", held, selector, victims, ttl)
+    arguments = {"stays_down": True}
+    victims = victims_of(driver.of(target, "kill", arguments, ttl), target, name_of(leader))
+    kill = journal.plan(target, "kill", arguments, selector, victims, ttl)
     guardian.arm(journal.path(target, kill.id))
     try:
         lag = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
-        proof = _proven(servers, leader, followers, lag, seconds)
+        proof = _prove_lag(servers, leader, followers, lag, seconds)
     except Exception as error:  # client libraries raise their own types
         why = f"{leader.name} was not killed, because the lag is not proven: {one_line(error)}"
         journal.mark("mark", {"text": why, journal.TO_USER: True})
@@ -53,7 +61,7 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
     return carry_out(target, kill, arm=lambda _: None)
 
 
-def _proven(
+def _prove_lag(
     servers: components.Server, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
 ) -> str:
     """Wait out the lag, and return the evidence: each follower lacks what the leader had written halfway through."""
@@ -73,8 +81,8 @@ def _proven(
     with ThreadPoolExecutor() as pool:
         reached = dict(zip(followers, pool.map(offset, followers), strict=True))
     behind = {each.name: 0 if at is None else goal - at for each, at in reached.items()}
-    if level := [name for name, gap in behind.items() if gap <= 0]:
-        raise FaultError(f"{', '.join(level)} did not fall behind")
+    if caught_up := [name for name, gap in behind.items() if gap <= 0]:
+        raise FaultError(f"{', '.join(caught_up)} did not fall behind")
     return f"the lag is proven: {', '.join(behind)} fell behind {leader.name}"
 
 

@@ -1,4 +1,8 @@
-"""The common interface of all platforms, and the function that opens one."""
+"""Opens the platform under test, and returns it as a `Target`.
+
+A place is where a platform's servers run. The engine's own place is `file`, for the servers of a platform file;
+plug-ins add others, such as `local` and `kind`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Opens the platform of the file that a run uses, in any of the run's processes."""
+"""Opens the platform that a platform file describes, in any process of a run.
+
+The environment variable DESCRIPTION names a file. In a cluster, that is the platform file itself. Elsewhere it is the
+summary that the run's first process has written.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from chaosblink.system.environment import DESCRIPTION
 
 
 def open_file(name: str) -> Target:
-    """Return the platform in the cluster of this pod, or the servers that this machine's command has put in use."""
+    """Return the target for the file's pods, or for its containers, machines and processes."""
     file = Path(os.environ[DESCRIPTION])
     if file.name != SUMMARY:
         from chaosblink.platforms.kubernetes.described import open_cluster

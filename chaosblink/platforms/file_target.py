@@ -1,4 +1,9 @@
-"""What the targets of all platform files share, wherever their servers run."""
+"""The base class of the targets that a platform file describes, in a cluster or outside one.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
+`Part`. The file's `paths` are HTTP requests to the user's own application. This class turns both into `Service`s for
+the clients, keeps their secrets in private files, and removes those secrets from logs.
+"""
 
 from __future__ import annotations
 
@@ -67,13 +72,15 @@ class FileTarget(Target):
 
     def look_up_services(self, service_of: Callable[[Part], Service]) -> dict[str, Any]:
         """Return the service of each entry and of each of the user's own paths, as JSON."""
-        found = platform_file.with_shared_accounts({kind: service_of(part) for kind, part in self.parts.items()})
+        services = platform_file.with_shared_accounts(
+            {component: service_of(part) for component, part in self.parts.items()}
+        )
         for name, path in self.parts.paths.items():
-            found[OWN_PATH + name] = path_keys.service_of(
+            services[OWN_PATH + name] = path_keys.service_of(
                 name, path, self._header_secret, self._private, self._directory
             )
-        _remember_secrets(found)
-        return {name: asdict(self._without_secrets(name, service)) for name, service in found.items()}
+        _remember_secrets(services)
+        return {name: asdict(self._without_secrets(name, service)) for name, service in services.items()}
 
     def _without_secrets(self, name: str, service: Service) -> Service:
         """Move each setting that holds a secret to a private file, because a run's folder records the settings."""
@@ -88,13 +95,13 @@ class FileTarget(Target):
         raise NotImplementedError
 
     def use_services(self, looked_up: dict[str, Any]) -> Services:
-        """Return those services, and give this process and its children the variables that their clients need."""
-        found = {name: Service(**service) for name, service in looked_up.items()}
-        for laxer in (BY_ADDRESS, UNVERIFIED):  # this process may have opened another platform before
-            os.environ.pop(laxer, None)
-        os.environ.update(platform_file.environment(found))
-        _remember_secrets(found)
-        return found
+        """Return the services from the JSON of `look_up_services`, and set the variables that their clients need."""
+        services = {name: Service(**service) for name, service in looked_up.items()}
+        for variable in (BY_ADDRESS, UNVERIFIED):  # this process may have opened another platform before
+            os.environ.pop(variable, None)
+        os.environ.update(platform_file.environment(services))
+        _remember_secrets(services)
+        return services
 
 
 def _remember_secrets(services: Services) -> None:

@@ -35,6 +35,7 @@ _NAMED = (
     "relation|table|index|view|column|constraint|sequence|schema|database|user|role|host|address|server at|file"
     "|directory|segment|slot|standby|parameter|extension|function|type|socket|subscription|publication|point|worker"
 )
+"""In a message, a quoted text after one of these words is a name and no user data."""
 _QUOTED = re.compile(rf'(?P<name>\b(?:{_NAMED}) "[^"\n]*"(?: changed to "[^"\n]*")?)|".*"|".*', re.DOTALL)
 """A name in quotes, or else a value. A value may contain quotes, so it reaches to the last one."""
 _CONTINUES = re.compile(r"(?:\S+ |.{0,100}?\]: (?:\[[\d-]+\] )?)?(?:\t|#011| {4})")
@@ -65,8 +66,8 @@ def _own_messages(log: str) -> Iterator[str]:
     for line in lines:
         if in_data and _CONTINUES.match(line):
             continue
-        if found := _CSV.match(line):
-            line = line[: found.end()] + _of_csv(line[found.end() :], lines)
+        if csv_prefix := _CSV.match(line):
+            line = line[: csv_prefix.end()] + _of_csv(line[csv_prefix.end() :], lines)
         elif (record := _of_json(line)) is not None:
             yield from filter(None, [record])
             continue
@@ -116,8 +117,13 @@ def _own_fields(record: dict[str, Any]) -> dict[str, Any]:
 
 def secrets_of(services: Services) -> Iterator[str]:
     """Yield each line of the accounts' private files, and each value of those that are JSON, as headers are."""
-    own = [(service, name) for service in services.values() for name in service.files if name not in service.settings]
-    present, files = [service.value(name) for service, name in own], [service.files[name] for service, name in own]
+    secret_files = [
+        (service, name) for service in services.values() for name in service.files if name not in service.settings
+    ]
+    present, files = (
+        [service.value(name) for service, name in secret_files],
+        [service.files[name] for service, name in secret_files],
+    )
     for content in dict.fromkeys([*present, *(each for file in files for each in rotation.other_values(file))]):
         yield from (line for line in content.splitlines() if not line.startswith("-----"))
         with suppress(ValueError):

@@ -1,4 +1,7 @@
-"""Victims by role: `vault/leader`, `redis/master@2`, `sentinel/any`, resolved at the moment of injection."""
+"""Finds a fault's victims from a selector such as `vault/leader`, `redis/master@2` or `sentinel/any`.
+
+The servers are asked for their roles at the moment of the injection. `resolve` has the syntax.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,9 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 
 SEED = "CHAOSBLINK_SEED"
+"""Environment variable: the seed with which one of several matching servers is chosen."""
 _OWN_NODE = "CHAOSBLINK_NODE"
+"""Environment variable: the node on which the run's clients are."""
 CONTROL_PLANE = "control-plane"
 """Selects the node with the cluster's API, not an instance. Only for faults of whole nodes."""
 AND = " and "
@@ -43,17 +48,17 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     if parts["role"] in ("*", "any", "nearest"):
         if parts["role"] == "nearest":
             candidates = [each for each in candidates if each.node == os.environ.get(_OWN_NODE)] or candidates
-        found = [instance for instance in candidates if target.lifetime(instance)]
-        roles = {i.name: "up" if i in found else "down" for i in candidates}
+        matching = [instance for instance in candidates if target.lifetime(instance)]
+        roles = {i.name: "up" if i in matching else "down" for i in candidates}
     else:
         roles = {instance.name: component.role(instance) for instance in candidates}
-        found = [instance for instance in candidates if roles[instance.name] == parts["role"]]
-    if not found:
+        matching = [instance for instance in candidates if roles[instance.name] == parts["role"]]
+    if not matching:
         seen = ", ".join(f"{name} {role or '(no answer)'}" for name, role in roles.items())
         raise SelectorError(f"{selector} matches nothing now ({seen}): a fault needs a target")
     if parts["role"] in components.LEADING:
-        _one_a_set(selector, found)
-    return found if parts["role"] == "*" else _draw(found, int(parts["count"] or 1), selector, seed)
+        _check_one_leader_per_set(selector, matching)
+    return matching if parts["role"] == "*" else _draw(matching, int(parts["count"] or 1), selector, seed)
 
 
 def name_of(instance: Instance) -> str:
@@ -68,14 +73,15 @@ def mistake(selector: str) -> str:
     if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
         examples = "like vault/leader, redis/master@2 or vault/=vault-0"
         return f"{selector!r} is not a selector; write component/role or component/=name, {examples}"
-    if not (kind := components.KNOWN.get(parts["component"])):
+    if not (server_class := components.KNOWN.get(parts["component"])):
         return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
-    roles = (*kind.working, "any", "nearest", "*")
+    roles = (*server_class.working, "any", "nearest", "*")
     known = parts.re is _BY_NAME or parts["role"] in (*roles, "sealed", "waiting")
     return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
 
 
 def _named(target: Target, selector: str) -> list[Instance]:
+    """Return the instances of a selector that names them, as in `vault/=vault-0 and vault/=vault-1`."""
     wanted, every = selector.split(AND), target.instances()
     known = [name_of(each) for each in every]
     for unknown in (each for each in wanted if each not in known):
@@ -88,7 +94,7 @@ def _of_set(selector: str, component: components.Server, number: str | None) -> 
     if number is None:
         return component.instances()
     if not components.KNOWN[component.name].has_sets:
-        with_sets = [name for name, kind in components.KNOWN.items() if kind.has_sets]
+        with_sets = [name for name, server_class in components.KNOWN.items() if server_class.has_sets]
         raise SelectorError(f"{selector}: only {' and '.join(with_sets)} has sets")
     chosen = [instance for instance in component.instances() if instance.ordinal == int(number) - 1]
     if not chosen:
@@ -96,15 +102,15 @@ def _of_set(selector: str, component: components.Server, number: str | None) -> 
     return chosen
 
 
-def _one_a_set(selector: str, found: list[Instance]) -> None:
+def _check_one_leader_per_set(selector: str, matching: list[Instance]) -> None:
     """Refuse to break a platform with two leaders."""
-    sets = [(i.ordinal if components.KNOWN[i.component].has_sets else 0) for i in found]
+    sets = [(i.ordinal if components.KNOWN[i.component].has_sets else 0) for i in matching]
     if len(set(sets)) < len(sets):
-        raise SelectorError(f"{selector}: {' and '.join(i.name for i in found)} both claim it; wait until one does")
+        raise SelectorError(f"{selector}: {' and '.join(i.name for i in matching)} both claim it; wait until one does")
 
 
-def _draw(found: list[Instance], count: int, selector: str, seed: int | None) -> list[Instance]:
-    if len(found) < count:
-        raise SelectorError(f"{selector}: there are only {len(found)} ({', '.join(i.name for i in found)})")
+def _draw(matching: list[Instance], count: int, selector: str, seed: int | None) -> list[Instance]:
+    if len(matching) < count:
+        raise SelectorError(f"{selector}: there are only {len(matching)} ({', '.join(i.name for i in matching)})")
     chosen = int(os.environ.get(SEED, "1")) if seed is None else seed
-    return sorted(random.Random(f"{chosen} {selector}").sample(found, count), key=lambda instance: instance.name)
+    return sorted(random.Random(f"{chosen} {selector}").sample(matching, count), key=lambda instance: instance.name)

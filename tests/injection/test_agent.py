@@ -293,7 +293,7 @@ def test_the_observer_samples_cpu_through_agents(agent: Any, pods: Any, monkeypa
 
 @pytest.fixture
 def cluster(agent: Any, pods: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    monkeypatch.setattr(agent_client, "_kept", {})
+    monkeypatch.setattr(agent_client, "_heartbeats", {})
     monkeypatch.setattr("chaosblink.injection.guardian.arm", lambda _: None)
     asked = {name: pods.add(name) for name in ("postgresql-0", "postgresql-1")}
     return Cluster(agent, asked, tmp_path / "run-state")

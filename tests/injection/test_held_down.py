@@ -24,7 +24,7 @@ from tests.support.injection.kubelet import kubelet as kubelet
 
 @pytest.fixture
 def kill(agent: Any, kubelet: Kubelet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentFault:
-    monkeypatch.setattr(agent_client, "_kept", {"worker2": None})  # no heartbeats
+    monkeypatch.setattr(agent_client, "_heartbeats", {"worker2": None})  # no heartbeats
     cluster: Any = Cluster(agent, {POD: kubelet.asked}, tmp_path / "run-state")
     return AgentFault(cluster, "kill", 60, {"stays_down": True})
 

@@ -201,7 +201,7 @@ class Cluster(Target):
 
 @pytest.fixture
 def cluster(driver: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    monkeypatch.setattr(agent_client, "_kept", {})
+    monkeypatch.setattr(agent_client, "_heartbeats", {})
     monkeypatch.setattr("chaosblink.injection.guardian.arm", lambda _: None)
     return Cluster(driver, tmp_path / "run-state")
 
@@ -361,7 +361,7 @@ def test_another_program_on_the_port_is_not_mistaken_for_the_driver(monkeypatch:
 def test_a_run_goes_on_without_node_faults_if_docker_has_a_network_of_its_own(
     told: str, gateway: str, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Engine, "_say", lambda *_: told)
+    monkeypatch.setattr(Engine, "_run", lambda *_: told)
     monkeypatch.setattr(Engine, "gateway", lambda _: gateway)
     monkeypatch.setattr(launch, "of_cluster", lambda name: Engine(name, "docker", {}))
     said: list[str] = []
@@ -372,6 +372,6 @@ def test_a_run_goes_on_without_node_faults_if_docker_has_a_network_of_its_own(
 
 
 def test_docker_as_a_service_of_this_machine_gets_a_driver(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Engine, "_say", lambda *_: "Ubuntu 24.04 [name=seccomp name=cgroupns]")
+    monkeypatch.setattr(Engine, "_run", lambda *_: "Ubuntu 24.04 [name=seccomp name=cgroupns]")
     monkeypatch.setattr(Engine, "gateway", lambda _: "127.0.0.1")
     assert launch._address(Engine("try", "docker", {})) == "127.0.0.1"

@@ -29,7 +29,7 @@ def cluster(agent, pods, kubelet, pod, tmp_path, monkeypatch):
     server = ["redis-server", "--dir", str(tmp_path), "--protected-mode", "no"]
     pods.run(kubelet.asked["uid"], pods.server(POD), ["nsenter", "-n", "-t", str(pod), *server])
     monkeypatch.setattr(agent.node, "_network", lambda _: pod)
-    monkeypatch.setattr(agent_client, "_kept", {"worker2": None})  # no heartbeats
+    monkeypatch.setattr(agent_client, "_heartbeats", {"worker2": None})  # no heartbeats
     made, connect = Cluster(agent, {POD: kubelet.asked}, tmp_path / "run-state"), socket.create_connection
     both = [Instance(POD, "postgresql", 0, HERE, 6379, "worker2"), Instance("peer", "postgresql", 1, THERE, 9, "other")]
     made.instances = lambda _component=None: both

@@ -43,7 +43,7 @@ class Helm:
 @pytest.fixture
 def helm(monkeypatch: pytest.MonkeyPatch) -> Helm:
     found = Helm()
-    monkeypatch.setattr(faults, "Release", lambda _context, _say: found)
+    monkeypatch.setattr(faults, "Release", lambda _context, _run: found)
     return found
 
 

@@ -1,7 +1,8 @@
-"""`disk_tracer.py NAMESPACE CALLS INJECTION [FOLDER [FILE...]]` keeps strace attached to a network namespace.
+"""`disk_tracer.py NAMESPACE CALLS INJECTION [FOLDER [FILE...]]` imitates a slow or full disk under one server.
 
-strace delays or fails the system calls; with FOLDER, only those on the files that are in it when strace attaches.
-Each FILE is a further path, as the processes see it.
+It keeps strace attached to all processes in the network namespace with the inode NAMESPACE, also after a restart.
+strace applies INJECTION, such as `error=ENOSPC`, to the system CALLS. With FOLDER, it hits only the files that are in
+it when strace attaches. Each FILE is a further path, as the processes see it.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from pathlib import Path
 LOOK_S = 0.25
 """Seconds between two searches for a restarted server."""
 HIT = re.compile(r"(\w+)(?:\(| resumed>).*\((?:INJECTED|DELAYED)\)")
+"""Matches a line of strace's output about a call that it has failed or delayed."""
 
 
 def tracer_of(pid: int) -> int:
@@ -32,12 +34,12 @@ def tracer_of(pid: int) -> int:
 
 def members(namespace: int) -> set[int]:
     """Return the other processes in the network namespace with this inode."""
-    found = set()
+    pids = set()
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if (folder / "ns/net").stat().st_ino == namespace:
-                found.add(int(folder.name))
-    return found - {os.getpid()}
+                pids.add(int(folder.name))
+    return pids - {os.getpid()}
 
 
 def report(lines: Iterable[str], reported: threading.Event) -> None:
@@ -69,16 +71,16 @@ def main(namespace: str, calls: str, injection: str, folder: str = "", *named: s
 
 def until_one_escapes(strace: subprocess.Popen[str], namespace: int) -> None:
     """Wait until strace has ended, or has attached and misses a process twice in a row."""
-    before: set[int] = set()
+    untraced_before: set[int] = set()
     while True:
         time.sleep(LOOK_S)
         if strace.poll() is not None:
             return
-        found = members(namespace) - {strace.pid}
-        free = {pid for pid in found if not tracer_of(pid)}
-        if free & before:
+        pids = members(namespace) - {strace.pid}
+        untraced = {pid for pid in pids if not tracer_of(pid)}
+        if untraced & untraced_before:
             return
-        before = free if free != found else set()
+        untraced_before = untraced if untraced != pids else set()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,8 @@
-"""The agent of the node NODE_NAME, configured by its DaemonSet's environment."""
+"""Starts the agent of the node NODE_NAME, configured by its DaemonSet's environment.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. Its
+guardian undoes them if the run goes silent.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The verbs that differ in a pod, where a kubelet restarts what is killed."""
+"""Adapts the local faults to pods, where the kubelet restarts a server that is killed.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. A
+victim that must stay down is held: the target's `stop` keeps the kubelet from starting its next container, and `start`
+allows that again.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +15,7 @@ from chaosblink.faults.effect import Fault
 from chaosblink.faults.local_network import LocalNetwork
 from chaosblink.faults.local_verbs import DEATH_S, LocalVerbs
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import Left
+from chaosblink.faults.verbs import Leftover
 from chaosblink.injection.agent.node import Node
 from chaosblink.platforms import Instance
 from chaosblink.system import processes
@@ -23,36 +28,40 @@ class NodeDriver(faults.Driver):
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         fault = super().fault(name, arguments, ttl)
         if isinstance(fault, ServerFault):
-            fault.place = _InPods
+            fault.verbs_class = _InPods
         return fault
 
 
 class _InPods(LocalVerbs):
-    """A pod's network outlives its server, and so does a partition."""
+    """The verbs for a pod. Its network outlives the server's container, and so does a partition."""
 
     remedy = "; a partition spares the addresses of the victim's node, so move the victim to another node"
 
-    def aim(self) -> None:
-        """Hold first and kill then, so that there is no moment in which the kubelet could restart the server."""
-        for _, instance in self._pairs if self._fault.stays_down else ():
-            self._target.stop(instance)
+    def just_before(self) -> None:
+        """Hold the victims before the kill, so that there is no moment in which the kubelet could restart them."""
+        if self._fault.stays_down:
+            for _, instance in self._pairs:
+                self._target.stop(instance)
 
     def end_hold(self) -> None:
         """Reconnect the victims and let the kubelet restart them, without waiting for it."""
-        for network in self.networks if self._fault.stays_down else ():
-            if Left.PARTITION in self._fault.leaves:
+        if not self._fault.stays_down:
+            return
+        for network in self.networks:
+            if Leftover.PARTITION in self._fault.leaves:
                 network.undo()
             self._target.start(network.instance)
 
     def _keep_down(self) -> None:
-        for _, instance, evidence in self._all:  # a kubelet's probe may be entering the container just now
+        """Wait until no process of the victims runs; `just_before` has already held them."""
+        for _, instance, evidence in self._with_evidence:  # a kubelet's probe may be entering the container just now
             until(partial(self._is_empty, instance), DEATH_S, f"no process of {instance.name} runs", every=0.01)
             evidence["held_down"] = True
 
-    def _left(self, kind: Left, network: LocalNetwork) -> list[str]:
-        if kind is Left.DEAD and self._fault.stays_down and cast(Node, self._target).is_held(network.instance):
+    def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:
+        if leftover is Leftover.DEAD and self._fault.stays_down and cast(Node, self._target).is_held(network.instance):
             return [f"{network.instance.name} is held down"]
-        return super()._left(kind, network)
+        return super()._residue_of(leftover, network)
 
     def _is_empty(self, instance: Instance) -> bool:
         return not processes.living(self._target.processes(instance))

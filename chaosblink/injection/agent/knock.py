@@ -1,6 +1,8 @@
-"""`knock.py MARK SECONDS`: reads names with addresses and ports as JSON, and prints the names that answer over TCP.
+"""`knock.py MARK SECONDS` tries TCP connections from a pod, to prove that a partition has cut it off.
 
-It runs in a pod's network namespace, sends no data, and imports only the standard library so that it starts quickly.
+It reads `{name: [address, port]}` as JSON, and prints the names that answer within SECONDS. Its packets get the
+firewall mark MARK. It runs in the pod's network namespace, sends no data, and imports only the standard library so that
+it starts quickly.
 """
 
 from __future__ import annotations
@@ -25,10 +27,12 @@ def answers(address: str, port: int, mark: int, within: float) -> bool:
 
 def main(mark: str, within: str) -> None:
     """Try all at the same time."""
-    places = json.load(sys.stdin)
-    with ThreadPoolExecutor(max_workers=len(places)) as pool:
-        asked = {name: pool.submit(answers, at, port, int(mark), float(within)) for name, (at, port) in places.items()}
-    print(json.dumps([name for name, answer in asked.items() if answer.result()]))
+    peers = json.load(sys.stdin)
+    with ThreadPoolExecutor(max_workers=len(peers)) as pool:
+        attempts = {
+            name: pool.submit(answers, at, port, int(mark), float(within)) for name, (at, port) in peers.items()
+        }
+    print(json.dumps([name for name, answer in attempts.items() if answer.result()]))
 
 
 if __name__ == "__main__":

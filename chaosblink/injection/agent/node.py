@@ -1,4 +1,9 @@
-"""The pods on its node that an agent has verified, presented as a platform for the local faults."""
+"""Presents the pods on an agent's node as a platform, so that the faults for local processes work on them.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. It
+finds a pod's processes by their cgroups. A subject is a pod (or a whole node) that the agent has verified and may
+break. A pin is the file with which the container runtime keeps a pod's network namespace alive.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +26,7 @@ from chaosblink.platforms import Instance, Lifetime, PlatformError
 UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 CONTAINER = re.compile(r"[0-9a-f]{64}")
 IN_POD = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
+"""Finds the pod's UID and the container's id in the path of a cgroup."""
 MONITORS, OF_MONITORS = ("conmon", "conmonrs"), "crio-conmon-"
 """The names of CRI-O's container monitors and of their cgroups, which are below the pod's but belong to the node."""
 PINS = Path("/proc/1/root/run/netns")
@@ -40,32 +46,32 @@ class Cgroups:
 
     def by_pod(self, uids: list[str]) -> dict[str, dict[int, str]]:
         """Return `of` for several pods, in one pass over the machine's processes."""
-        found: dict[str, dict[int, str]] = {uid: {} for uid in uids}
+        by_uid: dict[str, dict[int, str]] = {uid: {} for uid in uids}
         for uid, pid, text in self._members(uids):
             if containers := CONTAINER.findall(text):
-                found[uid][pid] = containers[-1]
-        return {uid: self._without_sandbox(members) for uid, members in found.items()}
+                by_uid[uid][pid] = containers[-1]
+        return {uid: self._without_sandbox(members) for uid, members in by_uid.items()}
 
     def owners(self, processes: Iterable[Process]) -> list[tuple[Process, str, str]]:
         """Return those that belong to a pod, with its UID and their container's id; a pause process has no id.
 
         A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
         """
-        before, self._owners, found = self._owners, {}, []
+        before, self._owners, in_pods = self._owners, {}, []
         for process in processes:
             if owner := before.get((process.pid, process.started)) or self._owner(process.pid):
                 self._owners[process.pid, process.started] = owner
-                found.append((process, *owner))
-        return found
+                in_pods.append((process, *owner))
+        return in_pods
 
     def _owner(self, pid: int) -> tuple[str, str] | None:
         text = self._read(pid, "cgroup")
-        if not (found := IN_POD.findall(text)) or self._is_monitor(pid, text):
+        if not (matches := IN_POD.findall(text)) or self._is_monitor(pid, text):
             return None
-        uid, container = found[-1]  # the node itself may run in a pod
+        uid, container = matches[-1]  # the node itself may run in a pod
         return uid.replace("_", "-"), "" if self._is_pause(pid) else container
 
-    def anyone(self, uid: str) -> int | None:
+    def any_process(self, uid: str) -> int | None:
         """Return a process in the pod's network namespace, possibly its pause process; None if there is none."""
         return next((pid for _, pid, _ in self._members([uid])), None)
 
@@ -91,11 +97,11 @@ class Cgroups:
                 yield match, pid, text
 
     def _pids(self) -> list[int]:
-        return sorted(int(place.name) for place in self._proc.iterdir() if place.name.isdigit())
+        return sorted(int(folder.name) for folder in self._proc.iterdir() if folder.name.isdigit())
 
-    def _without_sandbox(self, found: dict[int, str]) -> dict[int, str]:
-        paused = {container for pid, container in found.items() if self._is_pause(pid)}
-        return {pid: container for pid, container in found.items() if container not in paused}
+    def _without_sandbox(self, members: dict[int, str]) -> dict[int, str]:
+        paused = {container for pid, container in members.items() if self._is_pause(pid)}
+        return {pid: container for pid, container in members.items() if container not in paused}
 
     def _is_pause(self, pid: int) -> bool:
         return self._read(pid, "comm").strip() == "pause"
@@ -145,17 +151,17 @@ S = TypeVar("S", bound=Subject)
 class Subjects(Generic[S]):
     """The instances of an agent: the subjects that were registered with it."""
 
-    def __init__(self, name: str, state: Path, kind: type[S]) -> None:
+    def __init__(self, name: str, state: Path, subject_class: type[S]) -> None:
         self.name, self.state = name, state
         self.run_addresses: list[str] = []
         """The addresses of the current run's clients."""
         self.peers: Places = {}
         """The servers that the current fault's victims work with."""
         self._known: dict[str, S] = {}
-        for place in journal.open_faults(self):
-            for victim in journal.load(place).victims:
+        for entry_file in journal.open_faults(self):
+            for victim in journal.load(entry_file).victims:
                 if victim.place:  # a release has none
-                    self.know(kind.read(victim.place))
+                    self.know(subject_class.read(victim.place))
 
     def know(self, subject: S) -> Instance:
         """Register a subject; it replaces an earlier one with the same name."""
@@ -209,7 +215,7 @@ class Node(Subjects[Pod]):
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
         group = self._server(instance)
-        for pid in self._eldest_first(group):
+        for pid in self._main_first(group):
             try:
                 started = psutil.Process(pid).create_time()
             except psutil.NoSuchProcess:
@@ -219,13 +225,13 @@ class Node(Subjects[Pod]):
 
     def processes(self, instance: Instance) -> list[int]:
         """Return the pids (of this node) of the server container's processes, main process first."""
-        return self._eldest_first(self._server(instance))
+        return self._main_first(self._server(instance))
 
     def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         """Drop the pod's packets, except those to and from its node and, unless `clients`, the run's clients."""
         if not clients and not self.run_addresses:
             raise PlatformError("the run did not say where its clients are: they would be cut off too")
-        self._partition.cut(self._entered(instance), inbound, outbound, [] if clients else self.run_addresses)
+        self._partition.cut(self._existing_network(instance), inbound, outbound, [] if clients else self.run_addresses)
 
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error when the pod, and its network with it, is gone."""
@@ -238,7 +244,7 @@ class Node(Subjects[Pod]):
 
     def in_network(self, instance: Instance, commands: str) -> str:
         """Run shell commands in the pod's network and return their output; do nothing if it has none of its own."""
-        return self._partition.run(self._entered(instance), commands) if self.has_own_network(instance) else ""
+        return self._partition.run(self._existing_network(instance), commands) if self.has_own_network(instance) else ""
 
     def has_own_network(self, instance: Instance) -> bool:
         """Return whether the pod is there, and does not use its node's network."""
@@ -250,7 +256,7 @@ class Node(Subjects[Pod]):
 
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the peers that answer the pod, and the API if it does."""
-        return self._partition.reached(self._entered(instance), self.peers | self._api)
+        return self._partition.reached(self._existing_network(instance), self.peers | self._api)
 
     def stop(self, instance: Instance) -> None:
         """Keep the kubelet from restarting the server until `start`; this does not end the server."""
@@ -274,19 +280,23 @@ class Node(Subjects[Pod]):
     def usage(self, pods: list[Pod]) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of each pod's server processes, by the pod's name."""
         with self._sampling:
-            everyone = self._cgroups.owners(self._table.read().values())
+            in_pods = self._cgroups.owners(self._table.read().values())
         answer = {}
         for pod in pods:
-            own = [process for process, uid, box in everyone if uid == pod.uid and box not in ("", *pod.sidecars)]
-            answer[pod.name] = (sum(process.cpu_s for process in own), sum(process.rss for process in own))
+            of_server = [
+                process
+                for process, uid, container in in_pods
+                if uid == pod.uid and container not in ("", *pod.sidecars)
+            ]
+            answer[pod.name] = (sum(process.cpu_s for process in of_server), sum(process.rss for process in of_server))
         return answer
 
     def _server(self, instance: Instance) -> dict[int, str]:
         """Return pid to container id of the server's own container; of two (one ending, one new) both."""
         pod = self.subject(instance)
-        return {pid: box for pid, box in self._cgroups.of(pod.uid).items() if box not in pod.sidecars}
+        return {pid: container for pid, container in self._cgroups.of(pod.uid).items() if container not in pod.sidecars}
 
-    def _eldest_first(self, group: dict[int, str]) -> list[int]:
+    def _main_first(self, group: dict[int, str]) -> list[int]:
         """Return main processes first; of several the newest life first.
 
         A kubelet's probe in the container also has its parent outside, but is not a main process.
@@ -309,9 +319,9 @@ class Node(Subjects[Pod]):
 
     def _network(self, instance: Instance) -> Network | None:
         pod = self.subject(instance)
-        return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.anyone(pod.uid)
+        return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.any_process(pod.uid)
 
-    def _entered(self, instance: Instance) -> Network:
+    def _existing_network(self, instance: Instance) -> Network:
         if (network := self._network(instance)) is None:
             raise PlatformError(f"no process of {instance.name} is on {self.name}")
         return network
@@ -321,7 +331,7 @@ class Node(Subjects[Pod]):
 
     def _pin_of(self, pod: Pod) -> str:
         """Return the name of the file that keeps the pod's own network namespace; empty if there is none."""
-        own = Path(f"/proc/{self._cgroups.anyone(pod.uid)}/ns/net")
+        own = Path(f"/proc/{self._cgroups.any_process(pod.uid)}/ns/net")
         with suppress(OSError):  # the pod has no process, or the node has no pins
             if not own.samefile("/proc/self/ns/net"):
                 return next((pin.name for pin in self._pins.iterdir() if pin.exists() and pin.samefile(own)), "")

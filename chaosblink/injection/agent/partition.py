@@ -1,4 +1,8 @@
-"""Isolates a pod or node with an nftables table in its own network namespace."""
+"""Isolates a pod or node with an nftables table in its own network namespace.
+
+A node's agent uses this for pods, and the driver on a kind cluster's host for whole nodes. `Partition.reached` proves
+the effect by knocking: it tries to connect to the victim's peers from inside the namespace.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ TABLE = "inet chaosblink"
 KNOCKS = "inet chaosblink_knocks"
 """The table that exists while `reached` tries connections."""
 KNOCK = Path(__file__).with_name("knock.py")
+"""The program that tries TCP connections from inside a pod."""
 MARK = 0x0C4A0000
 """Marks the packets of those connections, inside the pod only."""
 KNOCK_S = 0.5
@@ -49,17 +54,17 @@ class Partition:
         spared = sorted({*self._spared(), *(also_spared or [])})
         replace_table(network, [rules.of_pod(rules.directions(inbound, outbound), spared)])
 
-    def reached(self, network: Network, places: Places) -> list[str]:
-        """Return the names of the places that answer a TCP connection from the pod.
+    def reached(self, network: Network, peers: Places) -> list[str]:
+        """Return the names of the peers that answer a TCP connection from the pod.
 
         The packets are not tracked, because a mesh would redirect them to its sidecar, which accepts every connection.
         """
-        if not places:
+        if not peers:
             return []
         replace_table(network, [rules.untracked("knocks", MARK)], KNOCKS)
         try:
             knock = [sys.executable, "-I", "-S", str(KNOCK), str(MARK), str(KNOCK_S)]
-            done = _inside(network, knock, json.dumps(places))
+            done = _inside(network, knock, json.dumps(peers))
         finally:
             _remove_tables(network, KNOCKS)
         if done.returncode:
@@ -79,12 +84,13 @@ class Partition:
         return done.stdout.strip()
 
     def dropped(self, network: Network) -> int | None:
+        """Return how many packets the rules have dropped; None if there is no partition."""
         try:
-            said = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]
+            listing = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]
         except _NoTable:
             return None
-        found = [each["rule"] for each in said if "rule" in each]
-        counters = [part["counter"]["packets"] for rule in found for part in rule["expr"] if "counter" in part]
+        table_rules = [each["rule"] for each in listing if "rule" in each]
+        counters = [part["counter"]["packets"] for rule in table_rules for part in rule["expr"] if "counter" in part]
         return sum(counters) if counters else None
 
 
@@ -118,10 +124,10 @@ def _remove_tables(network: Network, *tables: str) -> None:
             raise
 
 
-def _inside(network: Network, command: list[str], typed: str) -> subprocess.CompletedProcess[str]:
+def _inside(network: Network, command: list[str], stdin: str) -> subprocess.CompletedProcess[str]:
     entered = ["nsenter", f"--net={_file(network)}", *command]
     try:
-        return subprocess.run(entered, input=typed, capture_output=True, text=True, check=False)
+        return subprocess.run(entered, input=stdin, capture_output=True, text=True, check=False)
     except FileNotFoundError as error:
         raise PlatformError(f"{error.filename} is not installed here") from None
 

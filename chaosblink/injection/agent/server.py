@@ -1,4 +1,9 @@
-"""HTTPS server for the agent's verbs; requires a client certificate and the token of the run that holds the cluster."""
+"""The agent's HTTPS server. It requires a client certificate, and the token of the run that holds the cluster.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. Each
+kind of request is a verb, such as `kill` or `undo`. The guardian undoes faults that expire, or whose run has gone
+silent.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +32,7 @@ from chaosblink.platforms.kubernetes.names import ALLOWED, COMPONENT, LABEL
 from chaosblink.waiting import Timeout
 
 ASK_AGAIN_S = 2.0
+"""Seconds after which the digest of the run's token is read from the API again."""
 STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
@@ -65,26 +71,27 @@ class Permission(RunsToken):
         try:
             if self._api.namespace(namespace)["metadata"].get("labels", {}).get(LABEL) != ALLOWED:
                 raise FaultError(f"namespace {namespace} does not carry {LABEL}={ALLOWED}")
-            found = self._api.pod(namespace, name)
+            manifest = self._api.pod(namespace, name)
         except PlatformError as error:
             raise FaultError(str(error)) from None
-        if found["metadata"]["uid"] != uid or found["spec"].get("nodeName") != self._node:
+        if manifest["metadata"]["uid"] != uid or manifest["spec"].get("nodeName") != self._node:
             raise FaultError(f"{namespace}/{name} with UID {uid} is not on {self._node}")
-        component = found["metadata"].get("labels", {}).get(COMPONENT, "")
-        container = asked.get("container") or component
-        status = found.get("status", {})
-        boxes = [box for kind in STATUSES for box in status.get(kind) or []]
+        component = manifest["metadata"].get("labels", {}).get(COMPONENT, "")
+        server_name = asked.get("container") or component
+        status = manifest.get("status", {})
+        containers = [each for key in STATUSES for each in status.get(key) or []]
         sidecars = [
-            box["containerID"].rsplit("/", 1)[-1]
-            for box in boxes
-            if box["name"] != container and box.get("containerID")
+            each["containerID"].rsplit("/", 1)[-1]
+            for each in containers
+            if each["name"] != server_name and each.get("containerID")
         ]
         pod = Pod(name=name, uid=uid, component=component, namespace=namespace, sidecars=sidecars)
-        server: dict[str, Any] = next((box for box in boxes if box["name"] == container), {})
+        server: dict[str, Any] = next((each for each in containers if each["name"] == server_name), {})
         return replace(pod, server=server.get("name", ""), restarts=server.get("restartCount", 0))
 
 
 GUARD_EVERY_S = 0.5
+"""Seconds between two looks of the guardian at the journal."""
 
 
 def trust(directory: Path) -> ssl.SSLContext:

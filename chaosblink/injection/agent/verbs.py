@@ -1,4 +1,9 @@
-"""The fixed list of what an agent does, each verb a function from JSON to JSON."""
+"""The requests that an agent serves. Each of these verbs is a function from JSON to JSON.
+
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. A
+subject is a pod or node that the agent has verified as a victim. A life is one run of a server's main process. The
+agent writes each fault to its own journal, so that it can undo it without the run.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +27,7 @@ from chaosblink.recording import traits
 from chaosblink.system import processes
 
 LONGEST_TTL_S = 3600.0
+"""The longest time to live that a run may ask for, in seconds."""
 Body = dict[str, Any]
 
 
@@ -64,27 +70,27 @@ class Verbs:
 
     def lifetimes(self, body: Body) -> list[Body]:
         """Return the current lives of the pods in `pods` as victims."""
-        found = []
+        victims = []
         for asked in body["pods"]:
             subject = self._verify(asked)
             self._seen[subject.uid] = subject
             victim = snapshot(self._node, self._node.know(subject))
-            found.append({**asdict(victim), "place": asdict(subject)})
-        return found
+            victims.append({**asdict(victim), "place": asdict(subject)})
+        return victims
 
     def undo(self, body: Body) -> list[str]:
         """Undo the open faults of this name on these victims; return one line each."""
-        meant, done = _lives(body["fault"], victims_of(body)), []
+        wanted, done = _lives(body["fault"], victims_of(body)), []
         with self._lock:
-            for place in journal.open_faults(self._node):
-                entry = journal.load(place)
-                if _lives(entry.fault, entry.victims) == meant:
-                    done.append(undo(self._node, place))
+            for entry_file in journal.open_faults(self._node):
+                entry = journal.load(entry_file)
+                if _lives(entry.fault, entry.victims) == wanted:
+                    done.append(undo(self._node, entry_file))
             if not done and traits.of(body["fault"]).disk == "full":
                 # The guardian was first, and may have restarted a server.
                 entries = map(journal.load, journal.folder(self._node).glob("*.json"))
-                own = [entry for entry in entries if _lives(entry.fault, entry.victims) == meant]
-                done = [entry.why for entry in sorted(own, key=lambda entry: entry.expires)[-1:] if entry.why]
+                matching = [entry for entry in entries if _lives(entry.fault, entry.victims) == wanted]
+                done = [entry.why for entry in sorted(matching, key=lambda entry: entry.expires)[-1:] if entry.why]
         return done
 
     def residue(self, body: Body) -> list[str]:
@@ -112,8 +118,8 @@ class Verbs:
     def _verified(self, victim: Victim) -> Victim:
         """Return the victim with its verified place; FaultError unless it may be one and its processes are its own."""
         instance = self._node.know(self._verify(victim.place))
-        own, named = self._node.processes(instance), victim.processes.items()
-        if strangers := [pid for pid, tick in named if pid not in own and processes.started(pid) == tick]:
+        own_pids, named = self._node.processes(instance), victim.processes.items()
+        if strangers := [pid for pid, tick in named if pid not in own_pids and processes.started(pid) == tick]:
             raise FaultError(f"processes {strangers} are not those of {victim.instance}")
         return replace(victim, place=victim.place | asdict(self._node.subject(instance)))
 
@@ -131,6 +137,7 @@ def victims_of(body: Body) -> list[Victim]:
 
 
 def _lives(fault: str, victims: list[Victim]) -> tuple[str, list[tuple[str, int, float]]]:
+    """Return what identifies a fault in the journal: its name and the lives of its victims."""
     return fault, sorted((victim.instance, victim.pid, victim.started) for victim in victims)
 
 

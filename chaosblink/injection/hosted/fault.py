@@ -1,4 +1,8 @@
-"""What all faults on a host share: a timer on the victim's own host is armed first, and undoes each.
+"""The base class of faults on containers, machines and processes, which act through a shell on the victim's host.
+
+Before anything is broken, a timer is armed on that host. It undoes the fault after `ttl` seconds, even if the run dies
+or loses its connection. Commands such as `arm`, `aim` (find the server's processes), `undo` and `left` (print what
+remains of the fault) are shell functions from platforms/hosts/scripts.
 
 A fault is dated by this machine's clock alone: it happens between the sending of its command and the answer.
 """
@@ -26,8 +30,9 @@ from chaosblink.waiting import Timeout, until
 PROOF_S = 30.0
 """Seconds for an effect that needs traffic, such as a lost packet or a failed write."""
 UNDOING_S = 150.0
-"""The script waits for a minute, perhaps after the timer has done the same."""
+"""Seconds for an undo. Its script waits for up to a minute, perhaps after the timer has done the same."""
 FAILED = "chaosblink-failed"
+"""Printed after a command that has failed, so that its output can be redacted before it is shown."""
 T = TypeVar("T")
 
 
@@ -65,11 +70,12 @@ class HostedFault:
     def refusal(cls, server: HostedServer) -> str:
         """Return what a server or its host lacks for this fault; empty if nothing."""
         lacks = f"lacks_{cls._ending()}"
-        what = cls.script and server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
-        return what and f"{cls.name} of {server.name} needs {what}"
+        missing = cls.script and server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
+        return missing and f"{cls.name} of {server.name} needs {missing}"
 
     @classmethod
     def _ending(cls) -> str:
+        """Return the ending of the names of the fault's shell functions."""
         return cls._suffix or cls.name.replace("-", "_")
 
     def variables(self) -> dict[str, object]:
@@ -103,7 +109,7 @@ class HostedFault:
             "signalled": t0,
             "victims": [victim.life | hit.proof for victim, hit in zip(victims, hits, strict=True)],
             "bracket": bracket(t0, max(hit.latest for hit in hits)),
-            "agents": sorted({str(server_behind(victim).host) for victim in victims}),
+            "agents": sorted({str(server_of_victim(victim).host) for victim in victims}),
         }
         return Effect(self.name, victims, t0, proof)
 
@@ -112,9 +118,9 @@ class HostedFault:
         for_each(effect.victims, self._undo)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        said = for_each(victims, lambda victim: self._run(victim, "left"))
+        outputs = for_each(victims, lambda victim: self._run(victim, "left"))
         return [
-            f"{one.instance}: {line}" for one, text in zip(victims, said, strict=True) for line in text.splitlines()
+            f"{one.instance}: {line}" for one, text in zip(victims, outputs, strict=True) for line in text.splitlines()
         ]
 
     def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
@@ -125,9 +131,11 @@ class HostedFault:
         return proven_by_script(self._target, victim, shell, self._ending())
 
     def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
-        server, own = server_behind(victim), self._definitions(victim)
+        """Return a new shell on the victim's host, in which the timer is armed and the fault is prepared."""
+        server, definitions = server_of_victim(victim), self._definitions(victim)
         shell = connections.enter_context(server.connect())
-        shell.run(f'{own}{assigned(everything=server.functions() + own)}arm {math.ceil(self.ttl)} "$everything"')
+        for_timer = assigned(everything=server.functions() + definitions)
+        shell.run(f'{definitions}{for_timer}arm {math.ceil(self.ttl)} "$everything"')
         self._prepare(victim, shell)
         return shell
 
@@ -136,30 +144,33 @@ class HostedFault:
 
     def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
         """Run a command of the undo. Its answer may quote a server's output, and so a secret."""
-        shell = server_behind(victim).shell
-        said = shell.run(f"{self._definitions(victim)}{command} || echo {FAILED}", within)
-        lines = [after_start.discreet(line, self._target) for line in said.removesuffix(FAILED).splitlines()]
-        if said.endswith(FAILED):
+        shell = server_of_victim(victim).shell
+        output = shell.run(f"{self._definitions(victim)}{command} || echo {FAILED}", within)
+        lines = [after_start.redacted_tail(line, self._target) for line in output.removesuffix(FAILED).splitlines()]
+        if output.endswith(FAILED):
             raise Failed(f"{shell.host}: {'; '.join(lines[-3:]) or f'{command} has failed'}")
         return "\n".join(lines)
 
     def _definitions(self, victim: Victim) -> str:
-        own = {"token": victim.place["token"], "fault": self._ending()}
-        return f"{assigned(**self.variables() | own)}{self.script}\n"
+        """Return the fault's shell text. The token tells this fault's files and rules from those of others."""
+        identity = {"token": victim.place["token"], "fault": self._ending()}
+        return f"{assigned(**self.variables() | identity)}{self.script}\n"
 
 
 def proven_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> Hit:
     """Call a script's `inject_` function, and wait until its `proof_` function prints evidence."""
     sent, shown = timed(shell, f"inject_{ending}").earliest, f"it has an effect on {victim.instance}"
     evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, shown, every=0.1)
-    return Hit(sent, time.monotonic_ns(), {"evidence": after_start.discreet(evidence, target)})
+    return Hit(sent, time.monotonic_ns(), {"evidence": after_start.redacted_tail(evidence, target)})
 
 
-def server_behind(victim: Victim) -> HostedServer:
+def server_of_victim(victim: Victim) -> HostedServer:
+    """Return the server that a victim belongs to, from what the journal has recorded."""
     return server_of(victim.place["server"], victim.place["entry"])
 
 
 def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
+    """Call a function for all victims at once, and return the results; FaultError if one fails."""
     try:
         with ThreadPoolExecutor(len(victims) or 1) as pool:
             return list(pool.map(act, victims))
@@ -168,6 +179,7 @@ def for_each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
 
 
 def timed(shell: Shell, command: str, within: float = 60.0) -> Span:
+    """Run a command, and return the times of its sending and of its answer."""
     sent = time.monotonic_ns()
     shell.run(command, within)
     return Span(sent, time.monotonic_ns())

@@ -1,4 +1,14 @@
-"""The network of a server on a host: which rules match its packets, and which ways must stay open."""
+"""Plans and applies the firewall rules that cut off, or slow down, one server on a host.
+
+This implements `faults.verbs.Network`, whose docstrings explain the methods. What is cut depends on the server:
+
+- A container: its whole network namespace.
+- A server with a machine of its own (`cuts` is "machine"): that machine, except for our ssh login and its network
+  disks. The rules are on trial at first: the host removes them unless the run confirms that ssh still works.
+- A server that shares its machine (`cuts` is "processes"): only its own sockets, matched by a control group.
+
+Commands such as `cut_off` and `gather` are shell functions from platforms/hosts/scripts.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +22,7 @@ from typing import Any
 
 from chaosblink.faults.effect import FaultError, Victim
 from chaosblink.faults.verbs import NOT_CONNECTED, Span, first_drop
-from chaosblink.injection.hosted.fault import PROOF_S, server_behind, timed
+from chaosblink.injection.hosted.fault import PROOF_S, server_of_victim, timed
 from chaosblink.injection.partition_proof import PartitionProof
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import lifelines, reach, rules
@@ -28,16 +38,19 @@ TRIAL_S = 10
 
 
 class HostedNetwork:
-    """A `Network`. Its victim's `place` has the way into it. Rules last only if the run still reaches the machine."""
+    """The network of one victim. Its `place` has the shell variables with which that network is entered."""
 
     def __init__(self, target: HostsTarget, victim: Victim, shell: Shell, definitions: str) -> None:
         """`definitions` is the fault's shell text, which a shell in another network needs again."""
         self._target, self._shell, self._definitions = target, shell, definitions
-        self.victim, self._server = victim, server_behind(victim)
-        self._token, self._way = victim.place["token"], victim.place.get("network", {})
+        self.victim = victim
         self.evidence: dict[str, Any] = {}
+        self._server = server_of_victim(victim)
+        self._token = victim.place["token"]
+        self._network = victim.place.get("network", {})
         self._directions: list[rules.Direction] = []
-        self._cuts_clients, self._needs_trial = True, self._way.get("cuts") == "machine"
+        self._cuts_clients = True
+        self._needs_trial = self._network.get("cuts") == "machine"
         self._proof: PartitionProof | None = None
 
     @cached_property
@@ -63,9 +76,9 @@ class HostedNetwork:
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
         peers = [self._target.servers[name][1] for name in followers]
-        if not (held := reach.connections_between(self._server, self._way, peers)):
+        if not (connections := reach.connections_between(self._server, self._network, peers)):
             raise FaultError(f"{self.victim.instance} {NOT_CONNECTED}")
-        self._load(rules.ConnectionCut(self._token, held).variables())
+        self._load(rules.ConnectionCut(self._token, connections).variables())
 
     def apply(self) -> Span:
         if self._needs_trial:
@@ -83,7 +96,7 @@ class HostedNetwork:
     def prove_partition(self) -> None:
         """Prove it only once, because a server that has been killed since answers nothing."""
         if self._proof:
-            self.evidence |= self._proof.shown()
+            self.evidence |= self._proof.evidence()
         self._proof = None
 
     def run(self, commands: str) -> str:
@@ -96,16 +109,17 @@ class HostedNetwork:
         self._shell.run(f'{self._definitions}{assigned(**variables)}eval "$firewall"')
 
     def _cut(self, side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
-        return self._process_cut(side) if self._way.get("cuts") == "processes" else self._network_cut(side)
+        return self._process_cut(side) if self._network.get("cuts") == "processes" else self._network_cut(side)
 
     def _network_cut(self, side: ClientSide | None) -> rules.NetworkCut:
-        instance, network, shell = self.instance, self._way, self._shell
-        beside = [each for each in self._target.instances() if each.node == instance.node]
+        """Return the rules for a whole container or machine. `side` has the proxies that may still connect."""
+        instance, network, shell = self.instance, self._network, self._shell
+        on_same_node = [each for each in self._target.instances() if each.node == instance.node]
         cut = rules.NetworkCut(
             self._token,
             self._directions,
             self._clients(),
-            sorted({port for each in beside for port in (each.own_port, each.port) if each.port}),
+            sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
             outer=reach.silenced_devices(self._server, network),
         )
         if side and side.addresses:
@@ -114,12 +128,12 @@ class HostedNetwork:
                 cut, for_proxies=[rules.Opening("tcp", one, port) for one in side.addresses for port in ports]
             )
         if network.get("cuts") != "machine":
-            return replace(cut, announced=sorted(reach.station(instance, self._server, network).addresses))
+            return replace(cut, announced=sorted(reach.view_of(instance, self._server, network).addresses))
         needed = lifelines.find(shell)
-        served = {each.address for each in beside} if cut.clients else set()
+        served = {each.address for each in on_same_node} if cut.clients else set()
         return replace(
             cut,
-            ssh_port=int(shell.run('echo "$connection"').split()[3]),
+            ssh_port=int(shell.run('echo "$connection"').split()[3]),  # the last word of SSH_CONNECTION
             openings=needed.openings,
             inner=needed.inner,
             outer=[device for device in cut.outer if device not in needed.inner],
@@ -128,22 +142,30 @@ class HostedNetwork:
 
     def _process_cut(self, side: ClientSide | None) -> rules.ProcessCut:
         """Put the server's processes into a control group, and likewise those of each client on its machine."""
-        shell, is_here = self._shell, self._way["id"] == own_network_id()
-        run = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
-        roots = {"run": str(run)} if is_here and not self._cuts_clients else {}
-        for number, client in enumerate(side.beside if side else ()):
-            if pids := [word for word in client.server.shell.run("roots || :").split() if word.isdecimal()]:
-                roots[f"client{number}"] = " ".join(pids)
-        paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in (roots | {"server": "$(roots)"}).items()]
+        shell = self._shell
+        is_here = self._network["id"] == own_network_id()
+        roots = self._client_processes(side, is_here) | {"server": "$(roots)"}
+        paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in roots.items()]
         members = [{*map(int, shell.run(f'{assigned(group=path)}members "$group"').split())} for path in paths]
-        mount, sockets = shell.run("cgroups"), rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
+        mount = shell.run("cgroups")
+        sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
         *friends, server = (
             rules.Group(path, mount, [each for each in sockets if each.pids & pids])
             for path, pids in zip(paths, members, strict=True)
         )
         clients = ([] if is_here else self._clients()) + (side.addresses if side else [])
-        datagrams = [each for each in rules.sockets(shell.run("ss -Huanp 2>/dev/null")) if each.pids & members[-1]]
+        server_pids = members[-1]
+        datagrams = [each for each in rules.sockets(shell.run("ss -Huanp 2>/dev/null")) if each.pids & server_pids]
         return rules.ProcessCut(self._token, self._directions, server, friends, clients, datagrams)
+
+    def _client_processes(self, side: ClientSide | None, run_is_here: bool) -> dict[str, str]:
+        """Return the root pids of each client on the victim's machine that is spared, by group name."""
+        run_pid = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
+        roots = {"run": str(run_pid)} if run_is_here and not self._cuts_clients else {}
+        for number, client in enumerate(side.beside if side else ()):
+            if pids := [word for word in client.server.shell.run("roots || :").split() if word.isdecimal()]:
+                roots[f"client{number}"] = " ".join(pids)
+        return roots
 
     def _clients(self) -> list[str]:
         """Return the addresses from which the victim may see the run's clients; none if they are cut off too."""

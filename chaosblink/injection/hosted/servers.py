@@ -1,4 +1,9 @@
-"""The verbs for a server on a host, in the shell that has armed the timer."""
+"""Kills, freezes, stops and traces one server on a host, through the shell that has armed the fault's undo timer.
+
+This implements `faults.verbs.Servers`, whose docstrings explain the methods. The commands are shell functions from
+platforms/hosts/scripts. `aim` finds the server's processes, `hold` keeps its supervisor from restarting it, and
+`note_dependants` records what must be started again with it. `evidence` is the victim's part of the fault's proof.
+"""
 
 from __future__ import annotations
 
@@ -6,9 +11,9 @@ import time
 
 from chaosblink.faults.effect import FaultError, Victim
 from chaosblink.faults.server_fault import ServerFault
-from chaosblink.faults.verbs import NO_FILES, Left, Span
+from chaosblink.faults.verbs import NO_FILES, Leftover, Span
 from chaosblink.injection import journal
-from chaosblink.injection.hosted.fault import proven_by_script, server_behind, timed
+from chaosblink.injection.hosted.fault import proven_by_script, server_of_victim, timed
 from chaosblink.injection.hosted.network import HostedNetwork
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.shell import Shell
@@ -21,9 +26,9 @@ SHUTDOWN_S = 120.0
 """More than systemd's default of 90 s for an orderly shutdown."""
 
 
-def dies_unheard(fault: ServerFault) -> bool:
-    """Return whether a fault kills behind its own partition."""
-    return {Left.PARTITION, Left.DEAD} <= {*fault.leaves}
+def kills_behind_partition(fault: ServerFault) -> bool:
+    """Return whether a fault kills its victims behind its own partition, as a power-off does."""
+    return {Leftover.PARTITION, Leftover.DEAD} <= {*fault.leaves}
 
 
 def dies_last(fault: ServerFault, victim: Victim) -> bool:
@@ -31,35 +36,38 @@ def dies_last(fault: ServerFault, victim: Victim) -> bool:
 
     A container's network ends with it, and its engine would then refuse and close the clients' connections.
     """
-    return dies_unheard(fault) and isinstance(server_behind(victim), Container)
+    return kills_behind_partition(fault) and isinstance(server_of_victim(victim), Container)
 
 
 class OnHost:
-    """`Servers` with one victim. Each victim of a fault has its own, and its own thread."""
+    """One victim on its host. Each victim of a fault has its own object and its own thread."""
 
     def __init__(self, target: HostsTarget, fault: ServerFault, network: HostedNetwork, shell: Shell) -> None:
         self._target, self._fault, self._network, self._shell = target, fault, network, shell
-        self._victim, self.evidence, self.networks = network.victim, network.evidence, [network]
-        self._name, self._dies_last = self._victim.instance, dies_last(fault, self._victim)
+        self._victim = network.victim
+        self._name = self._victim.instance
+        self._dies_last = dies_last(fault, self._victim)
+        self.evidence = network.evidence
+        self.networks = [network]
 
     def prepare(self) -> None:
         """Let the fault plan, and find the processes, so that its moment is known more exactly."""
         leaves, shell = {*self._fault.leaves}, self._shell
-        if leaves & {Left.DEAD, Left.STOPPED, Left.TRACED}:
+        if leaves & {Leftover.DEAD, Leftover.STOPPED, Leftover.TRACED}:
             shell.run("note_dependants")
         if self._fault.stays_down:
             shell.run("hold")
         self._fault.prepare(self)
-        if leaves - {Left.PARTITION, Left.RULES} and not self._dies_last:
+        if leaves - {Leftover.PARTITION, Leftover.RULES} and not self._dies_last:
             shell.run("aim")
-        if Left.TRACED in leaves:
+        if Leftover.TRACED in leaves:
             self._plan_trace()
 
     def halt(self) -> None:
-        if not self._dies_last:  # this shell is in the container's network by now
-            self.evidence["frozen_at"] = timed(self._shell, "freeze").earliest
-        else:
+        if self._dies_last:  # this shell is in the container's network by now, so `kill` freezes the container
             self.evidence["frozen_at"] = time.monotonic_ns()
+        else:
+            self.evidence["frozen_at"] = timed(self._shell, "freeze").earliest
 
     def freeze(self) -> Span:
         """A container is paused, and other servers' processes get SIGSTOP."""
@@ -70,8 +78,8 @@ class OnHost:
 
     def kill(self) -> Span:
         self.evidence["held_down"] = held = self._fault.stays_down
-        if dies_unheard(self._fault):
-            return self._kill_unheard()
+        if kills_behind_partition(self._fault):
+            return self._kill_behind_partition()
         span = timed(self._shell, "kill_all")
         if held:
             self._shell.run("keep_down", SHUTDOWN_S)
@@ -80,14 +88,14 @@ class OnHost:
         return span
 
     def stop(self) -> Span:
-        """It takes effect at some moment between the request and the server's end."""
+        """Shut the server down. That takes effect at some moment between the request and its end."""
         asked = timed(self._shell, "stop", SHUTDOWN_S).earliest
         _prove(self._shell, "is_down", f"{self._name} has stopped", SHUTDOWN_S)
         self.evidence["gone_at"] = time.monotonic_ns()
         return Span(asked, self.evidence["gone_at"])
 
     def trace(self) -> Span:
-        hit = proven_by_script(self._target, self._victim, self._shell, Left.TRACED.value)
+        hit = proven_by_script(self._target, self._victim, self._shell, Leftover.TRACED.value)
         self.evidence |= hit.proof
         if not self._fault.variables(self._victim)["calls"]:
             self.evidence["differs"] = self._shell.run('sed -n 2p "$(folder)/plan"')
@@ -98,11 +106,12 @@ class OnHost:
         if instance.port and (remark := self._fault.check_clients(self._target, instance)):
             journal.mark("mark", {"text": remark, journal.TO_USER: True})
 
-    def _kill_unheard(self) -> Span:
+    def _kill_behind_partition(self) -> Span:
         """Prove the partition first, which needs the open ports of the frozen server."""
         asked, on_host = time.monotonic_ns(), self._shell
         if self._dies_last:
-            (on_host := server_behind(self._victim).shell).run("freeze")
+            on_host = server_of_victim(self._victim).shell
+            on_host.run("freeze")
         _prove(on_host, "is_frozen", f"{self._name} stands still")
         self._network.prove_partition()
         if not self._dies_last:
@@ -112,6 +121,7 @@ class OnHost:
         return Span(asked, time.monotonic_ns())
 
     def _plan_trace(self) -> None:
+        """Write the file `plan` on the host. For a full disk, it lists the calls and files that strace must fail."""
         self._shell.run(': >"$(folder)/plan"')
         if not self._fault.variables(self._victim)["calls"]:
             self._shell.run('all_pids >"$(folder)/pids"; plan_full_disk >"$(folder)/plan" || :')

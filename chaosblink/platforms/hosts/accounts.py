@@ -1,4 +1,9 @@
-"""Reads the accounts of servers outside a cluster: from variables, from files, or from a container's environment."""
+"""Reads the accounts of servers outside a cluster: from variables, from files, or from a container's environment.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component. Its `account`
+names the source of each secret: `env:VARIABLE`, `file:PATH`, or `container:VARIABLE`. The secrets are copied to private
+files, and `rotation` notes their sources, so that a changed secret is read again.
+"""
 
 from __future__ import annotations
 
@@ -23,12 +28,12 @@ def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     sources = part.written.get(ACCOUNT, {})
     read = {name: _value(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
     values = part.entry.values(part.written, urls.password(part.entry, server.entry), read)
-    values |= {key: authority(*_located(written)) for key, written in part.endpoints.items()}
+    values |= {key: authority(*_resolved_address(written)) for key, written in part.endpoints.items()}
     needed = part.entry.needed(values) if sources or part.entry.needs_account else ()
     for name in (each for each in needed if each not in values):
         key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
         raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
-    service, directory = _reached(part, values, private), server.entry.get("directory", "")
+    service, directory = _with_address(part, values, private), server.entry.get("directory", "")
     url = server.entry.get(urls.FROM_URL, "")
     for name, copy in service.files.items():
         if name in sources:
@@ -41,7 +46,8 @@ def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     return service
 
 
-def _reached(part: Part, values: dict[str, str], private: Path) -> Service:
+def _with_address(part: Part, values: dict[str, str], private: Path) -> Service:
+    """Return the service with the address at which clients reach it."""
     if not part.service:
         return part.for_clients(values, ("", 0), "", private)
     located = [(resolved(host), port) for host, port in part.entrances]
@@ -51,22 +57,23 @@ def _reached(part: Part, values: dict[str, str], private: Path) -> Service:
 
 def of_any(key: str, source: str, servers: list[HostedServer]) -> str:
     """Return a secret that belongs to no entry; a container's variable comes from the first container that has it."""
-    kind, _, name = source.partition(":")
-    if kind == "container":
+    scheme, _, name = source.partition(":")
+    if scheme == "container":
         servers = [one for one in servers if isinstance(one, Container) and name in engine.variables(one.inspected())]
     if not servers:
         raise PlatformError(f"{key}: no container of the file has a variable {name}; write env:VARIABLE or file:PATH")
     return _value(key, source, servers[0])
 
 
-def _located(written: str) -> tuple[str, int]:
+def _resolved_address(written: str) -> tuple[str, int]:
     host, port = split_address(written)
     return resolved(host), port
 
 
 def _value(key: str, source: str, server: HostedServer) -> str:
-    kind, _, name = source.partition(":")
-    if kind in ("env", "file"):
+    """Return the secret from one source. `key` is its place in the platform file, for an error's message."""
+    scheme, _, name = source.partition(":")
+    if scheme in ("env", "file"):
         try:
             return urls.value_of(source, server.entry["directory"])
         except ValueError as error:

@@ -1,4 +1,9 @@
-"""Finds the file's proxies and applications, which stay on the clients' side of a partition."""
+"""Finds the proxies and applications of a platform file that stay on the clients' side of a partition.
+
+When a partition spares the run's clients, it must also spare the servers through which they reach the victim. An entry
+of the file may say whether its servers are such clients (`is_client`). If it does not, a server counts as one if it
+listens at an address to which the run's clients connect.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,7 @@ from urllib.parse import urlsplit
 
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import engine, reach, rules
-from chaosblink.platforms.hosts.reach import Station
+from chaosblink.platforms.hosts.reach import NetworkView
 from chaosblink.platforms.hosts.server import resolved
 from chaosblink.platforms.hosts.target import HostsTarget
 
@@ -18,38 +23,46 @@ class ClientSide:
     """The servers that may still connect to one victim."""
 
     def __init__(self, target: HostsTarget, victim: Instance) -> None:
-        every = [_station(target, each) for each in target.instances()]
-        [self.victim] = [each for each in every if each.instance.name == victim.name]
-        said = {kind: part.is_client for kind, part in target.parts.items() if kind != victim.component}
-        doors = set(_doors(target))
-        undecided = (each for each in every if said.get(each.instance.component, False) is None)
-        kinds = {kind for kind in said if said[kind]} | {
-            one.instance.component for one in undecided if _serves(one, doors)
-        }
-        clients = [each for each in every if each.instance.component in kinds]
-        taken = {address for each in every if each not in clients for address in each.addresses}
+        servers = [_view_of(target, each) for each in target.instances()]
+        [self.victim] = [each for each in servers if each.instance.name == victim.name]
+        components = _client_components(target, servers, victim)
+        clients = [each for each in servers if each.instance.component in components]
+        of_peers = {address for each in servers if each not in clients for address in each.addresses}
         self.beside = [each for each in clients if each.shares_network(self.victim)]
-        """Those that are processes in the victim's own network."""
-        self.addresses = sorted({address for each in clients for address in each.addresses} - taken)
-        """The addresses of the others, except any that a peer has too."""
-        self.cut_off = [each.instance.name for each in clients if each not in self.beside and each.addresses <= taken]
-        """The names of those that no rule can tell from a peer."""
+        """The clients that are processes in the victim's own network."""
+        self.addresses = sorted({address for each in clients for address in each.addresses} - of_peers)
+        """The clients' addresses, except any that a peer of the victim has too."""
+        self.cut_off = [
+            each.instance.name for each in clients if each not in self.beside and each.addresses <= of_peers
+        ]
+        """The names of the clients that are cut off all the same, because no rule can tell them from a peer."""
         self.spared = [each.instance.name for each in clients if each.instance.name not in self.cut_off]
+        """The names of all other clients."""
 
 
-def _station(target: HostsTarget, instance: Instance) -> Station:
+def _client_components(target: HostsTarget, servers: list[NetworkView], victim: Instance) -> set[str]:
+    """Return the components whose servers count as clients. The victim's own never does."""
+    declared = {name: part.is_client for name, part in target.parts.items() if name != victim.component}
+    entrances = set(_entrances(target))
+    undeclared = [each for each in servers if declared.get(each.instance.component, False) is None]
+    detected = {each.instance.component for each in undeclared if _serves(each, entrances)}
+    return {name for name, is_client in declared.items() if is_client} | detected
+
+
+def _view_of(target: HostsTarget, instance: Instance) -> NetworkView:
+    """Return a server with as much as can be found out about its network."""
     server = target.server(instance)
     with suppress(PlatformError):
-        return reach.station(instance, server, target.network(instance.name))
+        return reach.view_of(instance, server, target.network(instance.name))
     with suppress(PlatformError):  # a server that is no store need not let the suite into its network
         if isinstance(server, engine.Container):
-            return reach.station(instance, server, {})
+            return reach.view_of(instance, server, {})
         network, _name, *addresses = server.shell.run("identity").split()
-        return Station(instance, server, {"id": network, "addresses": ",".join(addresses)})
-    return Station(instance, server, {})
+        return NetworkView(instance, server, {"id": network, "addresses": ",".join(addresses)})
+    return NetworkView(instance, server, {})
 
 
-def _doors(target: HostsTarget) -> Iterator[rules.End]:
+def _entrances(target: HostsTarget) -> Iterator[rules.End]:
     """Yield where the run's clients connect: each entry's `service`, and each path's URL."""
     named = [entrance for part in target.parts.values() for entrance in part.entrances]
     for url in (urlsplit(path["url"]) for path in target.parts.paths.values()):
@@ -59,18 +72,18 @@ def _doors(target: HostsTarget) -> Iterator[rules.End]:
             yield rules.End(resolved(host), port)
 
 
-def _serves(station: Station, doors: set[rules.End]) -> bool:
-    """Return whether a server is what listens at one of these doors."""
-    server = station.server
+def _serves(view: NetworkView, entrances: set[rules.End]) -> bool:
+    """Return whether a server is what listens at one of these addresses."""
+    server = view.server
     with suppress(PlatformError):
-        machine = {resolved(server.host.hostname()), *station.addresses}
+        machine = {resolved(server.host.hostname()), *view.addresses}
         if not server.host.destination:
-            machine |= {each.address for each in doors if ipaddress.ip_address(each.address).is_loopback}
-        ports = {each.port for each in doors if each.address in machine}
+            machine |= {each.address for each in entrances if ipaddress.ip_address(each.address).is_loopback}
+        ports = {each.port for each in entrances if each.address in machine}
         if isinstance(server, engine.Container):
             bindings = (server.inspected()["NetworkSettings"].get("Ports") or {}).values()
             published = {int(each["HostPort"]) for binding in bindings for each in binding or ()}
-            return bool(ports & published) or any(each.address in station.addresses for each in doors)
+            return bool(ports & published) or any(each.address in view.addresses for each in entrances)
         pids = {*map(int, server.shell.run("all_pids").split())}
         sockets = rules.sockets(server.shell.run("ss -Htanp 2>/dev/null"))
         return any(each.listens and each.local.port in ports and each.pids & pids for each in sockets)

@@ -1,4 +1,8 @@
-"""Lists the servers that a run may break and the requests that may write to an application, and asks first."""
+"""Lists the servers that a run may break and the requests that may write to an application, and asks first.
+
+The answer is stored as the lines that the user has seen, so a later run asks again only if it would do more. The basic
+faults (kill, stop, freeze, partition) are always included; any other needs its own consent.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ BY_PLACE = {
     CONTAINERS: "To cut off a container, a helper may join its network with NET_ADMIN and borrow the host's nft.",
     MACHINES: "To cut off a machine, all its programs lose the network, except for this ssh login and network disks.",
 }
+"""What a partition does besides cutting off the server, by the key under which an entry names its servers."""
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
 _REQUESTS = "allowed-requests.json"
 
@@ -37,25 +42,24 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
     servers, file = _servers_and_commands(target), target.state / "allowed.json"
-    needed = (
-        set() if target.parts.managed else {kind for kind in kinds if not recording_traits.of(kind).basic} - {FAILOVER}
-    )
+    beyond_basic = {fault for fault in kinds if not recording_traits.of(fault).basic} - {FAILOVER}
+    needed = set() if target.parts.managed else beyond_basic
     stored = _stored(file)
-    if {*servers, *_lines(needed)} <= stored:
+    if {*servers, *_fault_lines(needed)} <= stored:
         to_requests(target.parts, target.state, yes)
         return
     places = {part.place for part in target.parts.values()}
-    faults = (
+    action = (
         "test a failover of these services" if target.parts.managed else "kill, freeze, stop and cut off these servers"
     )
-    click.echo(f"Runs with this file {faults}, which can lose data:")
+    click.echo(f"Runs with this file {action}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
     usual = {} if target.parts.managed else recording_traits.of_engine()
-    listed = {kind for kind, traits in usual.items() if traits.consent and not traits.on_request}
-    _tell_of(listed)
+    listed = {fault for fault, traits in usual.items() if traits.consent and not traits.on_request}
+    _explain_faults(listed)
     if others := sorted(needed - listed):
         click.echo(f"This run may also inject: {', '.join(others)}.")
-        _tell_of(others)
+        _explain_faults(others)
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:
@@ -64,7 +68,7 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
     _ask(yes)
     _store(target.state / _REQUESTS, requests)
     earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
-    _store(file, {*earlier, *servers, *_lines(listed | needed)})
+    _store(file, {*earlier, *servers, *_fault_lines(listed | needed)})
 
 
 def to_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
@@ -111,13 +115,13 @@ def _store(file: Path, lines: Collection[str]) -> None:
     write_private(file, json.dumps(sorted(lines)).encode())
 
 
-def _tell_of(kinds: Collection[str]) -> None:
-    for text in sorted({recording_traits.of(kind).consent for kind in kinds} - {""}):
+def _explain_faults(faults: Collection[str]) -> None:
+    for text in sorted({recording_traits.of(fault).consent for fault in faults} - {""}):
         click.echo(text)
 
 
 def _servers_and_commands(target: HostsTarget) -> list[str]:
-    lines = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+    lines = [f"{component}: {server.described()}" for component, server in target.servers.values()]
     lines += [] if target.parts.managed else _hazards(target)
     purposes = {
         "hand_over": "to hand over",
@@ -125,17 +129,17 @@ def _servers_and_commands(target: HostsTarget) -> list[str]:
         READY: "to see that it is ready",
     }
     for key, purpose in purposes.items():
-        commands = {kind: part.written[key] for kind, part in target.parts.items() if key in part.written}
-        lines += [f"{kind}: {purpose}: {redacted(command)}" for kind, command in commands.items()]
+        commands = {component: part.written[key] for component, part in target.parts.items() if key in part.written}
+        lines += [f"{component}: {purpose}: {redacted(command)}" for component, command in commands.items()]
     return lines
 
 
 def _hazards(target: HostsTarget) -> Iterator[str]:
     """Yield a line for each server whose faults can harm more than itself."""
-    for name, (kind, server) in target.servers.items():
-        if not is_other(kind) and (hazard := components.KNOWN[kind].advice().hazard(server.output_of)):
-            yield f"{kind}: {name} {hazard}"
+    for name, (component, server) in target.servers.items():
+        if not is_other(component) and (hazard := components.KNOWN[component].advice().hazard(server.output_of)):
+            yield f"{component}: {name} {hazard}"
 
 
-def _lines(kinds: set[str]) -> list[str]:
-    return [f"fault: {kind}" for kind in sorted(kinds)]
+def _fault_lines(faults: set[str]) -> list[str]:
+    return [f"fault: {fault}" for fault in sorted(faults)]

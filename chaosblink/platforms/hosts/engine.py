@@ -1,4 +1,8 @@
-"""The user's own `docker` or `podman` on the machine that runs its containers, and the servers among those."""
+"""Finds the user's `docker` or `podman`, and acts on the servers that are containers.
+
+An entry is one component's mapping in the platform file, the user's description of their servers. The engine may be on
+this machine or behind ssh, and all commands run in a shell next to it.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,13 @@ PROGRAMS = ("docker", "podman")
 Inspected = dict[str, Any]
 """What `container inspect` tells about one container."""
 ADDRESSES = ("IPAddress", "GlobalIPv6Address")
+"""The keys of a container's addresses in each of its networks."""
 CHOOSING = {"docker": ("DOCKER_HOST", "DOCKER_CONTEXT"), "podman": ("CONTAINER_HOST",)}
+"""The variables with which a user points each program at another engine."""
 IS_PODMAN = 'command -v podman && grep -qsI "exec .*podman" "$(command -v docker)"'
 """The package podman-docker installs a script named `docker`."""
 ROOTLESS = "{{.Host.Security.Rootless}}"
+"""The template with which `podman info` tells whether it runs without root."""
 
 
 def find(entry: dict[str, Any]) -> dict[str, str]:
@@ -40,17 +47,17 @@ def find(entry: dict[str, Any]) -> dict[str, str]:
                 continue
             program = "podman" if named == "docker" and shell.succeeds(IS_PODMAN) else named
             try:
-                there = _machine_of(shell, program)
-                chosen = ""
-                if there.destination == host.destination:  # otherwise this would cost a login of its own
-                    chosen = _on_socket(there)
-                    shell.run(f"{chosen}{program} ps --quiet")
+                engine_host = _machine_of(shell, program)
+                socket_prefix = ""
+                if engine_host.destination == host.destination:  # otherwise this would cost a login of its own
+                    socket_prefix = _on_socket(engine_host)
+                    shell.run(f"{socket_prefix}{program} ps --quiet")
             except Failed as error:
                 errors.append(str(error))
             else:
-                socket = {"engine_socket": there.engine_socket} if there.engine_socket else {}
-                answering.append({"engine": program, "ssh": there.destination} | socket)
-                if shell.succeeds(chosen + _has_first(program, entry)):
+                socket = {"engine_socket": engine_host.engine_socket} if engine_host.engine_socket else {}
+                answering.append({"engine": program, "ssh": engine_host.destination} | socket)
+                if shell.succeeds(socket_prefix + _has_first(program, entry)):
                     return answering[-1]
     if answering:
         return answering[0]
@@ -72,13 +79,14 @@ def _on_socket(host: Host) -> str:
 
 
 def _machine_of(shell: Shell, program: str) -> Host:
+    """Return the host on which a program's engine really runs; PlatformError if ssh does not lead there."""
     if shell.host.destination:
         return shell.host
     if shell.host.sudo and any(map(CALLERS.get, CHOOSING[program])):
         with Shell(Host()) as as_caller:  # sudo drops the variables with which the user has chosen the engine
-            there = _machine_of(as_caller, program)
-            socket = there.engine_socket if there.destination else _endpoint(as_caller, program)
-        return replace(shell.host, destination=there.destination, engine_socket=socket)
+            engine_host = _machine_of(as_caller, program)
+            socket = engine_host.engine_socket if engine_host.destination else _endpoint(as_caller, program)
+        return replace(shell.host, destination=engine_host.destination, engine_socket=socket)
     endpoint = _endpoint(shell, program)
     url = urlsplit(endpoint)
     if url.hostname in (None, "localhost", "127.0.0.1", "::1"):
@@ -91,6 +99,7 @@ def _machine_of(shell: Shell, program: str) -> Host:
 
 
 def _endpoint(shell: Shell, program: str) -> str:
+    """Return the URL of the engine that the user has chosen; empty for the default."""
     if program == "docker":
         return shell.run("docker context inspect --format '{{.Endpoints.docker.Host}}' 2>/dev/null || :")
     if CALLERS.get("CONTAINER_CONNECTION"):
@@ -137,35 +146,35 @@ class Container(HostedServer):
 
     def inspected(self) -> Inspected:
         """Return what the engine tells about it now."""
-        [found] = inspect(self.shell, self.entry["engine"], [self.name])
-        if found["Name"].lstrip("/") != self.name:  # an engine also takes the beginning of an id
-            raise PlatformError(f"{self.name} is the id of {found['Name'].lstrip('/')}: write the container's name")
-        return found
+        [details] = inspect(self.shell, self.entry["engine"], [self.name])
+        if details["Name"].lstrip("/") != self.name:  # an engine also takes the beginning of an id
+            raise PlatformError(f"{self.name} is the id of {details['Name'].lstrip('/')}: write the container's name")
+        return details
 
     def locate(self) -> Location:
         """Prefer the file's address, then a published port, then the container's own address."""
-        found, port = self.inspected(), self.entry["port"]
-        own = of_networks(found, *ADDRESSES)
-        known_as = (self.name, found["Config"]["Hostname"], *own, *of_networks(found, "Aliases"))
+        details, port = self.inspected(), self.entry["port"]
+        own_addresses = of_networks(details, *ADDRESSES)
+        known_as = (self.name, details["Config"]["Hostname"], *own_addresses, *of_networks(details, "Aliases"))
         if written := self.written_address(CONTAINERS):
             return Location(*written, known_as)
-        if found["HostConfig"]["NetworkMode"] == "host":
+        if details["HostConfig"]["NetworkMode"] == "host":
             return Location(resolved(self.host.hostname()), port, known_as)
-        if outer := published(found, port):
+        if outer := published(details, port):
             return Location(self._from_here(outer[0]), outer[1], known_as)
-        if not _is_up(found):
+        if not _is_up(details):
             return Location("", port, known_as)
-        if self.host.destination or not own or self._is_rootless():
+        if self.host.destination or not own_addresses or self._is_rootless():
             remedy = f"publish it, or write {{{self.name}: ADDRESS:PORT}} in `containers`"
             raise PlatformError(f"this machine cannot reach port {port} of {self.name}: {remedy}")
-        return Location(own[0], port, known_as)
+        return Location(own_addresses[0], port, known_as)
 
     def lifetime(self) -> Lifetime | None:
-        found = self.inspected()
-        if not _is_up(found):
+        details = self.inspected()
+        if not _is_up(details):
             return None
-        started = datetime.datetime.fromisoformat(found["State"]["StartedAt"]).timestamp()
-        return Lifetime(found["State"]["Pid"], started, found["Id"])
+        started = datetime.datetime.fromisoformat(details["State"]["StartedAt"]).timestamp()
+        return Lifetime(details["State"]["Pid"], started, details["Id"])
 
     def described(self) -> str:
         return f"the {self.entry['engine']} container {self.name} on {self.host}"
@@ -174,15 +183,15 @@ class Container(HostedServer):
         return [self.inspected()["Id"]]
 
     def cannot(self, fault: str) -> str:
-        found = self.inspected()
+        details = self.inspected()
         if fault in ("kill", "stop"):
-            if found["HostConfig"].get("AutoRemove"):
+            if details["HostConfig"].get("AutoRemove"):
                 return f"{fault} would remove {self.name} for good: start it without --rm"
-            if "com.docker.swarm.task.id" in (found["Config"].get("Labels") or {}):
+            if "com.docker.swarm.task.id" in (details["Config"].get("Labels") or {}):
                 return f"{fault} would make Swarm replace {self.name}"
         if fault == "pause" and self._is_rootless() and self._podman_info("{{.Host.CgroupsVersion}}") == "v1":
             return "rootless Podman freezes containers only with cgroup v2"
-        mode = found["HostConfig"]["NetworkMode"]
+        mode = details["HostConfig"]["NetworkMode"]
         if fault == "isolate" and mode.partition(":")[0] in ("host", "container", "ns"):
             return f"isolate would also cut off others, because {self.name} has no network of its own"
         return ""
@@ -218,6 +227,7 @@ class Container(HostedServer):
         yield from ({"way": way, "image": image} for way in ("image", "host"))
 
     def _from_here(self, address: str) -> str:
+        """Return the address at which this machine reaches a port that is published on `address`."""
         if self.host.destination and (address.startswith("127.") or address == "::1"):
             remedy = f"forward the port, and write {{{self.name}: ADDRESS:PORT}} in `containers`"
             raise PlatformError(f"{self.name} publishes its port only inside {self.host}: {remedy}")

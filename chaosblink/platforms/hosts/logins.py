@@ -15,12 +15,14 @@ from pathlib import Path
 LINGERS_S = 10
 """Seconds for which a connection outlasts its last shell."""
 _first_logins: defaultdict[tuple[str, ...], threading.Lock] = defaultdict(threading.Lock)
+"""By ssh command: the lock that other shells wait for while the first one logs in."""
 _sockets: dict[tuple[str, ...], Path | None] = {}
+"""By ssh command: the control socket of the shared connection; None if it cannot be shared."""
 
 
 @contextmanager
 def shared(command: list[str], environment: dict[str, str]) -> Iterator[list[str]]:
-    """Yield an ssh command that uses the machine's one connection. Others wait while the block makes that."""
+    """Yield an ssh command that uses the machine's one connection. If there is none yet, other threads wait."""
     key = tuple(command)
     with _first_logins[key]:
         if not ((socket := _sockets.get(key)) and socket.exists()):
@@ -50,9 +52,9 @@ def _socket(command: list[str], environment: dict[str, str]) -> Path | None:
     folder = Path(f"/tmp/.chaosblink-ssh-{os.getuid()}")  # the path of a socket must be short
     try:
         folder.mkdir(mode=0o700, exist_ok=True)
-        found, network = folder.lstat(), os.fsencode(Path("/proc/self/ns/net").readlink())
+        status, network = folder.lstat(), os.fsencode(Path("/proc/self/ns/net").readlink())
     except OSError:
         return None
-    if (found.st_uid, found.st_mode) != (os.getuid(), stat.S_IFDIR | 0o700) or not os.access(folder, os.W_OK):
+    if (status.st_uid, status.st_mode) != (os.getuid(), stat.S_IFDIR | 0o700) or not os.access(folder, os.W_OK):
         return None
     return folder / hashlib.sha256(network + settings).hexdigest()[:16]

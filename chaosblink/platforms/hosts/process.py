@@ -1,4 +1,9 @@
-"""A server that is a systemd unit or has a file with its pid, on a machine behind ssh or on this one."""
+"""A server that is a systemd unit or has a file with its pid, on a machine behind ssh or on this one.
+
+Its `entry` is its mapping in the platform file, the user's description of their servers. Commands that are no programs
+are shell functions from the folder `scripts`. `life` prints the main pid and its start time, `identity` the network's
+id, the host name and the addresses, and `shown` a property of the unit.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +29,12 @@ class Process(HostedServer):
 
     def functions(self) -> str:
         if "unit" in self.entry:
-            own = assigned(unit=self._unit) + script("unit")
+            of_supervisor = assigned(unit=self._unit) + script("unit")
         else:
             words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
-            own = assigned(pid_files="\n".join(self._pid_files), **words) + script("pid_file")
+            of_supervisor = assigned(pid_files="\n".join(self._pid_files), **words) + script("pid_file")
         directory = "." if self.host.destination else self.entry["directory"]
-        return assigned(directory=directory) + script("timer") + script("process") + own
+        return assigned(directory=directory) + script("timer") + script("process") + of_supervisor
 
     def locate(self) -> Location:
         address = self.written_address(PROCESSES)

@@ -1,4 +1,11 @@
-"""Finds the ways by which servers talk to each other, and tries them from inside their own networks."""
+"""Finds the TCP connections by which servers reach each other, and tries them from inside their own networks.
+
+This proves that a partition outside a cluster works. A route is a connection that one server can open to another. An
+`End` is an address with a port. `network` is a dictionary of shell variables from `HostedServer.network`, which say how
+the server's network is entered, and whether a partition `cuts` its whole machine or only its processes.
+
+Commands such as `knock` (try connections) and `connections` are shell functions in scripts/network.sh.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +24,10 @@ from chaosblink.platforms.hosts.rules import End, sockets
 from chaosblink.platforms.hosts.server import HostedServer
 
 LISTENS = "0A"
-MOST_WAYS = 8
-"""From one server to another. A server has a few ports, and each way takes a process to try."""
+"""The state of a listening socket in /proc/net/tcp."""
+ESTABLISHED = "01"
+MOST_ROUTES = 8
+"""The most routes that are tried from one server to another. Each takes a process."""
 
 
 def check_possible(server: HostedServer, network: dict[str, str]) -> None:
@@ -43,8 +52,8 @@ def silenced_devices(server: HostedServer, network: dict[str, str]) -> list[str]
 
 
 @dataclass(frozen=True, slots=True)
-class Station:
-    """A server, and the way into its network."""
+class NetworkView:
+    """One server, seen from inside its own network."""
 
     instance: Instance
     server: HostedServer
@@ -55,14 +64,15 @@ class Station:
     @property
     def addresses(self) -> set[str]:
         """Its addresses in its own network."""
-        return {*self.in_order}
+        return {*self.ordered_addresses}
 
     @property
-    def in_order(self) -> list[str]:
-        """The same, beginning with its main one."""
-        return [each for each in self.network.get("addresses", self.instance.known_as).split(",") if _leads_out(each)]
+    def ordered_addresses(self) -> list[str]:
+        """Its addresses, beginning with the main one."""
+        listed = self.network.get("addresses", self.instance.known_as)
+        return [each for each in listed.split(",") if _is_external_address(each)]
 
-    def shares_network(self, other: Station) -> bool:
+    def shares_network(self, other: NetworkView) -> bool:
         """Return whether both are processes in one network."""
         return "id" in self.network and self.network["id"] == other.network.get("id")
 
@@ -81,22 +91,22 @@ class Station:
 
     def reaches(self, ends: Collection[End]) -> set[End]:
         """Return the ends that accept a connection from it; PlatformError if none could be tried."""
-        places = {f"{each.address}/{each.port}": each for each in ends}
+        by_argument = {f"{each.address}/{each.port}": each for each in ends}
         group = f"join_group {shlex.quote(self.group)} || exit" if self.group else "leave_the_run"
-        reached = self.server.in_network(self.network, f"{group}\nknock {shlex.join(places)}").split()
+        reached = self.server.in_network(self.network, f"{group}\nknock {shlex.join(by_argument)}").split()
         if "done" not in reached:
             raise PlatformError(f"no connection could be tried from {self.instance.name}")
-        return {end for place, end in places.items() if place in reached}
+        return {end for argument, end in by_argument.items() if argument in reached}
 
 
-def station(instance: Instance, server: HostedServer, network: dict[str, str]) -> Station:
-    """Return a server's station. The run knows no address of a container that is no store, so the engine is asked."""
+def view_of(instance: Instance, server: HostedServer, network: dict[str, str]) -> NetworkView:
+    """Return a server's view. The run knows no address of a container that is no store, so its engine is asked."""
     if isinstance(server, Container) and not instance.known_as:
         instance = replace(instance, known_as=",".join(of_networks(server.inspected(), *ADDRESSES)))
-    return Station(instance, server, network)
+    return NetworkView(instance, server, network)
 
 
-class Way(NamedTuple):
+class Route(NamedTuple):
     """A connection that one server can open to another."""
 
     source: str
@@ -107,23 +117,25 @@ class Way(NamedTuple):
         return f"{self.source} reaches {self.to} at {self.end.address} port {self.end.port}"
 
 
-def ways(source: Station, to: Station, connected: set[End]) -> list[Way]:
-    """Return the ways that a server uses to reach another, as its connections show, and those that it could use."""
+def routes(source: NetworkView, to: NetworkView, connected: set[End]) -> list[Route]:
+    """Return the routes that a server uses to reach another, as its connections show, and those that it could use."""
     used = sorted(end for end in connected if end.address in to.addresses - source.addresses)
-    ends = list(dict.fromkeys([*(_usual(source, to) if to.instance.port else ()), *used]))[:MOST_WAYS]
-    return [Way(source.instance.name, to.instance.name, end) for end in ends]
+    ends = list(dict.fromkeys([*(_usual_ends(source, to) if to.instance.port else ()), *used]))[:MOST_ROUTES]
+    return [Route(source.instance.name, to.instance.name, end) for end in ends]
 
 
-def published_ways(source: Station, to: Station, connected: set[End], others: list[Instance]) -> list[Way]:
-    """Return the ways by which a server uses the published port of a container, as the run's clients do."""
+def published_routes(source: NetworkView, to: NetworkView, connected: set[End], others: list[Instance]) -> list[Route]:
+    """Return the routes by which a server uses the published port of a container, as the run's clients do."""
     if not isinstance(to.server, Container):
         return []
     is_unique = not any(to.instance.port in (each.port, each.own_port) for each in others)
     ends = [end for end in connected if end.port == to.instance.port and end.address not in to.addresses]
-    ends = [end for end in ends if (is_unique and _leads_out(end.address)) or end.address == to.instance.address]
+    ends = [
+        end for end in ends if (is_unique and _is_external_address(end.address)) or end.address == to.instance.address
+    ]
     if isinstance(source.server, Container):  # its loopback is its own
-        ends = [end for end in ends if _leads_out(end.address)]
-    return [Way(source.instance.name, to.instance.name, end) for end in sorted(ends)]
+        ends = [end for end in ends if _is_external_address(end.address)]
+    return [Route(source.instance.name, to.instance.name, end) for end in sorted(ends)]
 
 
 def connections_between(
@@ -136,8 +148,8 @@ def connections_between(
     if isinstance(server, Container):
         inspected = [each.inspected() for each in peers if isinstance(each, Container)]
         addresses = {address for each in inspected for address in of_networks(each, *ADDRESSES)}
-        found = established(server.in_network(network, "cat /proc/net/tcp*"))
-        return [(near, far) for near, far in found if far.address in addresses]
+        connections = established(server.in_network(network, "cat /proc/net/tcp*"))
+        return [(near, far) for near, far in connections if far.address in addresses]
     return sorted(_connections_of(server) & {(far, near) for each in peers for near, far in _connections_of(each)})
 
 
@@ -149,21 +161,23 @@ def _connections_of(server: HostedServer) -> set[tuple[End, End]]:
 def established(table: str) -> list[tuple[End, End]]:
     """Return the near and the far end of each open connection in the text of /proc/net/tcp and tcp6."""
     rows = (line.split() for line in table.splitlines())
-    return [(_end(row[1]), _end(row[2])) for row in rows if row[3:4] == ["01"]]
+    return [(_end(row[1]), _end(row[2])) for row in rows if row[3:4] == [ESTABLISHED]]
 
 
-def _usual(source: Station, to: Station) -> Iterator[End]:
+def _usual_ends(source: NetworkView, to: NetworkView) -> Iterator[End]:
+    """Yield where `source` would reach the server port of `to`, whether it is connected now or not."""
     if isinstance(to.server, Container):
         if to.server.host.destination == source.server.host.destination:
             yield from (End(address, to.instance.own_port) for address in sorted(to.addresses))
     elif to.instance.address in to.addresses or (to.shares_network(source) and not to.server.host.destination):
         yield End(to.instance.address, to.instance.port)
     else:  # this machine reaches it through a tunnel or NAT
-        own = [each for each in to.in_order if to.shares_network(source) or each not in source.addresses]
+        own = [each for each in to.ordered_addresses if to.shares_network(source) or each not in source.addresses]
         yield from (End(address, to.instance.own_port) for address in own[:1])
 
 
-def _leads_out(text: str) -> bool:
+def _is_external_address(text: str) -> bool:
+    """Return whether a text is an IP address other than a loopback address."""
     return lifelines.is_address(text) and not ipaddress.ip_address(text).is_loopback
 
 

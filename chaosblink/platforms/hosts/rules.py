@@ -1,4 +1,9 @@
-"""The packet filter rules of all faults and places, for nft and iptables. They touch no rule of the user's."""
+"""Builds the packet filter rules of network faults, as text for nft and iptables. The user's rules are not touched.
+
+A cut is the set of rules for one victim: a whole network, one server's sockets, or single connections. `near` is the
+victim's side of a packet and `far` the other side. A `token` identifies one fault in the names of its table and chains.
+scripts/firewall.sh loads the rules with `cut_off`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from chaosblink.instances import PlatformError
 
 
 class Direction(NamedTuple):
-    """A hook, with the words for this side and the other side of its packets."""
+    """A netfilter hook. `near` and `far` are `s` (source) or `d` (destination), as in `saddr` and `dport`."""
 
     hook: str
     near: str
@@ -26,7 +31,7 @@ SSH = 22
 
 def directions(inbound: bool, outbound: bool) -> list[Direction]:
     """Return the chosen directions."""
-    return [way for way, is_chosen in ((INBOUND, inbound), (OUTBOUND, outbound)) if is_chosen]
+    return [direction for direction, is_chosen in ((INBOUND, inbound), (OUTBOUND, outbound)) if is_chosen]
 
 
 class Opening(NamedTuple):
@@ -37,26 +42,28 @@ class Opening(NamedTuple):
     near: int = 0
     far: int = 0
 
-    def for_nft(self, way: Direction) -> str:
+    def for_nft(self, direction: Direction) -> str:
         """Return the expression that matches them."""
-        address = [f"{_family(self.address)} {way.far}addr {self.address}"] if self.address else []
-        ports = [f"{self.protocol} {side}port {port}" for side, port in self._ports(way)]
+        address = [f"{_family(self.address)} {direction.far}addr {self.address}"] if self.address else []
+        ports = [f"{self.protocol} {side}port {port}" for side, port in self._ports(direction)]
         return " ".join([*address, f"meta l4proto {self.protocol}", *ports])
 
-    def for_iptables(self, way: Direction) -> str:
+    def for_iptables(self, direction: Direction) -> str:
         """Return the options that match them."""
-        address = [f"-{way.far} {ipaddress.ip_address(self.address)}"] if self.address else []
-        return " ".join([*address, f"-p {self.protocol}", *(f"--{side}port {port}" for side, port in self._ports(way))])
+        address = [f"-{direction.far} {ipaddress.ip_address(self.address)}"] if self.address else []
+        return " ".join(
+            [*address, f"-p {self.protocol}", *(f"--{side}port {port}" for side, port in self._ports(direction))]
+        )
 
-    def _ports(self, way: Direction) -> list[tuple[str, int]]:
-        return [(side, port) for side, port in ((way.near, self.near), (way.far, self.far)) if port]
+    def _ports(self, direction: Direction) -> list[tuple[str, int]]:
+        return [(side, port) for side, port in ((direction.near, self.near), (direction.far, self.far)) if port]
 
 
-LEASES = (Opening("udp", near=68, far=67), Opening("udp", near=546, far=547))
-"""A machine whose DHCP lease ends loses the address that ssh uses."""
-UPKEEP = (2, 130, 131, 133, 134, 135, 136, 143)
+DHCP = (Opening("udp", near=68, far=67), Opening("udp", near=546, far=547))
+"""DHCP stays open, because a machine whose lease ends loses the address that ssh uses."""
+ESSENTIAL_ICMP6 = (2, 130, 131, 133, 134, 135, 136, 143)
 """The types of ICMPv6 without which no connection lasts: path MTU, and finding routers and neighbours."""
-AT_THE_EDGE = {"input": "prerouting", "output": "postrouting"}
+MACHINE_HOOKS = {"input": "prerouting", "output": "postrouting"}
 """The hooks that also see the packets of a machine's containers."""
 
 
@@ -90,36 +97,36 @@ class NetworkCut:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         chains = {self._hook(direction): list(self._for_nft(direction)) for direction in self.directions}
         return {
-            "nft_rules": "\n".join([_table(self.token, chains, priority=-300), *self._silenced()]),
+            "nft_rules": "\n".join([_table(self.token, chains, priority=-300), *self._against_announcements()]),
             "iptables_rules": "\n".join(self._for_iptables(4)),
             "ip6tables_rules": "\n".join(self._for_iptables(6)),
         }
 
-    def _hook(self, way: Direction) -> str:
-        return AT_THE_EDGE[way.hook] if self.ssh_port else way.hook
+    def _hook(self, direction: Direction) -> str:
+        return MACHINE_HOOKS[direction.hook] if self.ssh_port else direction.hook
 
     def _openings(self) -> list[Opening]:
-        needed = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *LEASES] if self.ssh_port else []
+        needed = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *DHCP] if self.ssh_port else []
         return [
             *needed,
             *self.for_proxies,
             *(Opening("tcp", client, near=port) for client in self.clients for port in self.ports),
         ]
 
-    def _for_nft(self, way: Direction) -> Iterator[str]:
+    def _for_nft(self, direction: Direction) -> Iterator[str]:
         if self.ssh_port:
-            yield from (f'{_device(way)} "{_name(one)}" accept' for one in ("lo", *self.inner))
+            yield from (f'{_device(direction)} "{_name(one)}" accept' for one in ("lo", *self.inner))
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
             yield from ("ip frag-off & 0x1fff != 0 accept", "frag frag-off != 0 accept")
         else:  # without root, a published port's connections arrive on the loopback interface too
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
-        yield f"icmpv6 type {_set(UPKEEP)} accept"
-        yield from (f"{each.for_nft(way)} accept" for each in self._openings())
-        yield from _passing(self.percent, way)
-        yield _fate(self.queue)
+        yield f"icmpv6 type {_set(ESSENTIAL_ICMP6)} accept"
+        yield from (f"{each.for_nft(direction)} accept" for each in self._openings())
+        yield from _let_rest_pass(self.percent, direction)
+        yield _drop_or_queue(self.queue)
 
-    def _silenced(self) -> Iterator[str]:
+    def _against_announcements(self) -> Iterator[str]:
         """Keep it from claiming a floating address, which keepalived does as soon as it hears no other machine."""
         if not self.outer or OUTBOUND not in self.directions:
             return
@@ -133,32 +140,33 @@ class NetworkCut:
 
     def _for_iptables(self, version: int) -> Iterator[str]:
         yield "*mangle" if self.ssh_port else "*filter"
-        for way in self.directions:
-            chain = f"chaosblink-{self.token}-{way.hook.upper()}"
+        for direction in self.directions:
+            chain = f"chaosblink-{self.token}-{direction.hook.upper()}"
             yield f":{chain} - [0:0]"
-            yield from (f"-A {chain} {spared} -j RETURN" for spared in self._spared(way, version))
+            yield from (f"-A {chain} {spared} -j RETURN" for spared in self._spared(direction, version))
             chance = f" -m statistic --mode random --probability {self.percent / 100}" if self.percent < 100 else ""
             fate = f"CLASSIFY --set-class {self.queue}" if self.queue else "DROP"
             yield f"-A {chain}{chance} -j {fate}"
-            yield f"-I {self._hook(way).upper()} 1 -j {chain}"
+            yield f"-I {self._hook(direction).upper()} 1 -j {chain}"
         yield "COMMIT"
 
-    def _spared(self, way: Direction, version: int) -> Iterator[str]:
+    def _spared(self, direction: Direction, version: int) -> Iterator[str]:
+        """Yield the iptables options of the packets that pass, for IP version 4 or 6."""
         if self.ssh_port:
-            yield from (f"-{'i' if way is INBOUND else 'o'} {_name(device)}" for device in ("lo", *self.inner))
+            yield from (f"-{'i' if direction is INBOUND else 'o'} {_name(device)}" for device in ("lo", *self.inner))
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
-        if self.percent < 100 and way is OUTBOUND:
-            yield "-p udp"  # as in _passing
+        if self.percent < 100 and direction is OUTBOUND:
+            yield "-p udp"  # as in _let_rest_pass
         if version == 4:
             yield from ("-p icmp --icmp-type fragmentation-needed", "--fragment")
         else:
-            yield from (f"-p ipv6-icmp --icmpv6-type {kind}" for kind in UPKEEP)
+            yield from (f"-p ipv6-icmp --icmpv6-type {kind}" for kind in ESSENTIAL_ICMP6)
         for each in self._openings():
             if not each.address or ipaddress.ip_address(each.address).version == version:
-                yield each.for_iptables(way)
+                yield each.for_iptables(direction)
                 is_client = each.address in self.clients or each in self.for_proxies
-                if self.inner and way is OUTBOUND and is_client and each.near:
+                if self.inner and direction is OUTBOUND and is_client and each.near:
                     # A container's answer gets its published port only after this table.
                     yield f"-d {each.address} -p tcp -m conntrack --ctdir REPLY --ctorigdstport {each.near}"
 
@@ -192,12 +200,12 @@ class Socket(NamedTuple):
 
 def sockets(listing: str) -> list[Socket]:
     """Parse the output of `ss -Htanp`."""
-    found = []
+    parsed = []
     for line in listing.splitlines():
         state, _, _, local, peer, *_ = line.split()
         pids = {int(pid) for pid in re.findall(r",pid=(\d+),", line)}
-        found.append(Socket(state == "LISTEN", _end(local), _end(peer), pids))
-    return found
+        parsed.append(Socket(state == "LISTEN", _end(local), _end(peer), pids))
+    return parsed
 
 
 def _end(text: str) -> End:
@@ -248,19 +256,22 @@ class ProcessCut:
             "input": [*self._spared(listeners, INBOUND), f"ct mark {mark} accept"],
             "output": [*self._spared(listeners, OUTBOUND), f"ct mark {mark} accept"],
         }
-        for way in self.directions:
-            ends = [end.matched(way.near) for end in (*listeners, *sorted(outgoing))]
-            ends += [each.local.matched(way.near, "udp") for each in self.datagrams if each.local != each.peer]
-            chains[way.hook] += _passing(self.percent, way)
-            chains[way.hook] += [f"{each} {_fate(self.queue)}" for each in (*ends, self.server.matched())]
+        for direction in self.directions:
+            ends = [end.matched(direction.near) for end in (*listeners, *sorted(outgoing))]
+            ends += [each.local.matched(direction.near, "udp") for each in self.datagrams if each.local != each.peer]
+            chains[direction.hook] += _let_rest_pass(self.percent, direction)
+            chains[direction.hook] += [
+                f"{each} {_drop_or_queue(self.queue)}" for each in (*ends, self.server.matched())
+            ]
         return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
 
-    def _spared(self, listeners: list[End], way: Direction) -> Iterator[str]:
+    def _spared(self, listeners: list[End], direction: Direction) -> Iterator[str]:
+        """Yield the rules that let the server itself, its `friends` and the `clients` reach its listeners."""
         for listener in listeners:
             for client in self.clients:
-                yield f"{_family(client)} {way.far}addr {client} {listener.matched(way.near)} accept"
+                yield f"{_family(client)} {direction.far}addr {client} {listener.matched(direction.near)} accept"
             for group in (self.server, *self.friends):
-                if way is OUTBOUND:
+                if direction is OUTBOUND:
                     yield f"{listener.matched('d')} {group.matched()} ct mark set 0x{self.token}"
                 if ports := {each.local.port for each in group.sockets if listener.takes(each.peer)}:
                     yield f"{listener.matched('d')} tcp sport {_set(ports)} accept"
@@ -293,26 +304,29 @@ class ConnectionCut:
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
 
 
-def of_pod(ways: list[Direction], spared: Sequence[str]) -> str:
+def of_pod(chosen: list[Direction], spared: Sequence[str]) -> str:
     """Return the table that cuts off a pod, except from itself and from these addresses."""
     chains = {}
-    for way in ways:
-        accepted = [f"{_family(address)} {way.far}addr {address} accept" for address in spared]
-        chains[way.hook] = [f"{_device(way)} lo accept", *accepted, _fate()]
+    for direction in chosen:
+        accepted = [f"{_family(address)} {direction.far}addr {address} accept" for address in spared]
+        chains[direction.hook] = [f"{_device(direction)} lo accept", *accepted, _drop_or_queue()]
     return _table("", chains, priority=-300)
 
 
-def of_uplink(ways: list[Direction], device: str) -> str:
+def of_uplink(chosen: list[Direction], device: str) -> str:
     """Return the table that drops all packets on one device of a machine, including those of its containers."""
-    chains = {AT_THE_EDGE[way.hook]: [f'{_device(way)} "{_name(device)}" {_fate()}'] for way in ways}
+    chains = {
+        MACHINE_HOOKS[direction.hook]: [f'{_device(direction)} "{_name(device)}" {_drop_or_queue()}']
+        for direction in chosen
+    }
     return _table("", chains, priority=-300)
 
 
-def on_bridge(way: Direction, address: str, spared: str = "", percent: int = 100) -> str:
+def on_bridge(direction: Direction, address: str, spared: str = "", percent: int = 100) -> str:
     """Return the rule that drops a share of one server's forwarded frames, except those of a spared address."""
-    others = f" ip {way.far}addr != {spared}" if spared else ""
+    others = f" ip {direction.far}addr != {spared}" if spared else ""
     share = f" numgen random mod 100 < {percent:d}" if percent < 100 else ""
-    return f"ip {way.near}addr {address}{others}{share} {_fate()}"
+    return f"ip {direction.near}addr {address}{others}{share} {_drop_or_queue()}"
 
 
 def untracked(token: str, mark: int) -> str:
@@ -320,24 +334,25 @@ def untracked(token: str, mark: int) -> str:
     return _table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)
 
 
-def _device(way: Direction) -> str:
-    return "iifname" if way is INBOUND else "oifname"
+def _device(direction: Direction) -> str:
+    return "iifname" if direction is INBOUND else "oifname"
 
 
-def _fate(queue: str = "") -> str:
+def _drop_or_queue(queue: str = "") -> str:
     return f'meta priority set "{queue}"' if queue else "counter drop"
 
 
-def _passing(percent: int, way: Direction) -> list[str]:
+def _let_rest_pass(percent: int, direction: Direction) -> list[str]:
     """Return the rules that leave only this share of the packets to the rules after them.
 
     Outgoing datagrams all pass, because their sender would get EPERM, which no lossy link causes.
     """
-    datagrams = ["meta l4proto udp accept"] if way is OUTBOUND else []
+    datagrams = ["meta l4proto udp accept"] if direction is OUTBOUND else []
     return [*datagrams, f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
 
 
 def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
+    """Return an nft table with one chain of rules for each hook."""
     lines = [f"table inet {'_'.join(filter(None, ('chaosblink', token)))} {{"]
     for hook, rules in chains.items():
         order = -priority if hook == "postrouting" else priority  # outside NAT, so that ports are the published ones

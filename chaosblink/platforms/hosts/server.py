@@ -1,4 +1,10 @@
-"""One server of a platform file, and the shell on its host in which the functions of `scripts` act on it."""
+"""The base class of a server outside a cluster: a container, a machine, a process or a managed service.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component. Everything is
+done through a shell on the server's host. That shell knows the functions in the folder `scripts`, such as `inside` (run
+a command in the server's container or on its machine) and `in_network`. A `way` is a dictionary of shell variables that
+says how to enter the server's network.
+"""
 
 from __future__ import annotations
 
@@ -98,7 +104,7 @@ class HostedServer:
         return []
 
     def written_address(self, place: str) -> tuple[str, int] | None:
-        """Return the address and port that the file gives for this server, if it does."""
+        """Return the address and port that the file gives for this server under the key `place`, if any."""
         if not isinstance(self.entry[place], dict):
             return None
         host, port = split_address(self.entry[place][self.name])

@@ -160,6 +160,7 @@ class Shell:
             self.run(f"{assigned(DOCKER_HOST=socket, CONTAINER_HOST=socket)}export DOCKER_HOST CONTAINER_HOST")
 
     def _exchange(self, text: str, within: float) -> str:
+        """Send text, and return the output up to the end marker; Failed if the status after that is not 0."""
         with self._turn:
             try:
                 self._send(text.encode())
@@ -190,14 +191,15 @@ class Shell:
         return output.decode(errors="replace").strip(), int(status.split()[0])
 
     def _lost(self, output: str) -> str:
-        said = f"{self.host}: {last_words(output) or 'the connection was lost'}"
+        """Return the message for a lost connection, with the likely remedy."""
+        message = f"{self.host}: {last_words(output) or 'the connection was lost'}"
         if "sudo" in output:
-            return f"{said}; `sudo -n sh` must work there without a password"
+            return f"{message}; `sudo -n sh` must work there without a password"
         if "Connection refused" in output:
-            return f"{said}; is sshd running there? A firewall such as `ufw limit` also refuses for a while"
+            return f"{message}; is sshd running there? A firewall such as `ufw limit` also refuses for a while"
         if self._process.wait() == 255 and self.host.destination:
-            return f"{said}; `ssh {self.host.destination}` must work without a question, with a key or an agent"
-        return said
+            return f"{message}; `ssh {self.host.destination}` must work without a question, with a key or an agent"
+        return message
 
 
 def last_words(output: str) -> str:

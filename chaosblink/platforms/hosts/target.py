@@ -1,4 +1,9 @@
-"""The Target of a platform file whose servers are outside a cluster. The run and its clients stay on this machine."""
+"""The `Target` for a platform file whose servers are outside a cluster. The run and its clients stay on this machine.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
+`Part`, and each of its servers is a `HostedServer`. Looking at them takes ssh logins, so the results are cached in JSON
+files that all processes of a run share.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import asdict, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import components
 from chaosblink.components.entry import CERTIFIED_NAMES
@@ -42,9 +47,16 @@ SERVERS: dict[str, type[HostedServer]] = {
     ENDPOINT: Endpoint,
 }
 POSSIBLE = ("kill", "stop", "pause", "isolate")
-"""The basic faults, about which each server is asked. The driver knows those that build on them."""
+"""The basic faults, about which each server is asked. All others build on these."""
 T = TypeVar("T")
 _servers: dict[tuple[str, str], HostedServer] = {}
+
+
+class ComponentServer(NamedTuple):
+    """A server, and the name of its component."""
+
+    component: str
+    server: HostedServer
 
 
 def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
@@ -82,11 +94,11 @@ class HostsTarget(FileTarget):
     def of(cls, file: Path, parts: Parts) -> HostsTarget:
         """Return the platform of a file. Its state belongs to the file's path, so that it outlasts changes."""
         path, entries = file.resolve(), {}
-        for kind, part in parts.items():
+        for component, part in parts.items():
             entry = part.written | {"port": part.port, "directory": str(path.parent)}
             if "ssh_config" in entry:
                 entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
-            entries[kind] = entry | engine.find(entry) if part.place == CONTAINERS else entry
+            entries[component] = entry | engine.find(entry) if part.place == CONTAINERS else entry
         return cls(file.stem, state_of(file), shlex.join(["--platform", str(file)]), parts.content, entries)
 
     @classmethod
@@ -107,7 +119,10 @@ class HostsTarget(FileTarget):
 
     @contextmanager
     def in_use(self, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
-        """Hold the platform, and let child processes open it and find the user's `files`. Accounts go afterwards."""
+        """Hold the platform, and let child processes open it and find the user's `files`.
+
+        The files with the accounts' secrets are deleted on exit.
+        """
         if why := unwritable(self.state):
             raise PlatformError(f"the journal of faults cannot be written: {why}; name a folder in CHAOSBLINK_STATE")
         self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -147,55 +162,56 @@ class HostsTarget(FileTarget):
 
     @property
     def copies(self) -> dict[str, int]:
-        return {kind: len(part.servers) for kind, part in self.parts.items()}
+        return {component: len(part.servers) for component, part in self.parts.items()}
 
     @cached_property
-    def servers(self) -> dict[str, tuple[str, HostedServer]]:
-        """Each instance's component and server. An instance has its server's name, unless components share that."""
-        named = [(kind, name, name.rpartition("@")[2]) for kind, part in self.parts.items() for name in part.servers]
-        uses = Counter(short for _, _, short in named)
-        found = {
-            short if uses[short] == 1 else f"{kind.removeprefix(PREFIX)}-{short}": (
-                kind,
-                server_of(name, self._entries[kind] | {"port": self.parts[kind].port_of(name)}),
-            )
-            for kind, name, short in named
-        }
-        if len(found) < len(named):
+    def servers(self) -> dict[str, ComponentServer]:
+        """The servers by instance name. If components share a server's name, the component's name comes first."""
+        written = [(component, name) for component, part in self.parts.items() for name in part.servers]
+        uses = Counter(name.rpartition("@")[2] for _, name in written)
+        servers = {}
+        for component, name in written:
+            server = server_of(name, self._entries[component] | {"port": self.parts[component].port_of(name)})
+            short = server.short_name
+            instance_name = short if uses[short] == 1 else f"{component.removeprefix(PREFIX)}-{short}"
+            servers[instance_name] = ComponentServer(component, server)
+        if len(servers) < len(written):
             raise PlatformError("the platform file names one machine twice in an entry; use aliases from ssh's config")
-        return dict(sorted(found.items()))
+        return dict(sorted(servers.items()))
 
     def server(self, instance: Instance) -> HostedServer:
         """Return the server of an instance."""
-        return self.servers[instance.name][1]
+        return self.servers[instance.name].server
 
     def instances(self, component: str | None = None) -> list[Instance]:
-        located = self._remembered("instances", lambda: self._of_each(self._located))
+        located = self._cached("instances", lambda: self._of_each(self._located))
         return [Instance(**each) for each in located.values() if component in (None, each["component"])]
 
     def check_found(self, for_faults: bool = True) -> None:
         """Raise PlatformError unless every server runs, and the file's ways to find it and to start it work."""
-        lives = self._of_each(lambda name: self.servers[name][1].lifetime())
-        if down := [self.servers[name][1].described().partition(";")[0] for name, life in lives.items() if not life]:
-            hints = (self.servers[name][1].why_down() for name, life in lives.items() if not life)
+        lives = self._of_each(lambda name: self.servers[name].server.lifetime())
+        if down := [
+            self.servers[name].server.described().partition(";")[0] for name, life in lives.items() if not life
+        ]:
+            hints = (self.servers[name].server.why_down() for name, life in lives.items() if not life)
             remedy = next(filter(None, hints), "start each, or correct the platform file")
             raise PlatformError(f"not running: {'; '.join(down)}; {remedy}")
         if for_faults:
-            self._of_each(lambda name: self.servers[name][1].check_undo())
+            self._of_each(lambda name: self.servers[name].server.check_undo())
 
     def relocate(self, name: str) -> None:
         """Look again where an instance is, because a container may get another address when it starts."""
-        if name in self.servers and (known := self._recalled("instances")):
-            found = self._located(name)
-            if found["address"]:  # a stopped container has none, which clients would take for this machine
-                self._remember("instances", known | {name: found})
+        if name in self.servers and (known := self._from_cache("instances")):
+            instance = self._located(name)
+            if instance["address"]:  # a stopped container has none, which clients would take for this machine
+                self._to_cache("instances", known | {name: instance})
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         life = self.server(instance).lifetime()
         return life and replace(life, pid=0)
 
     def services(self) -> Services:
-        return self.use_services(self._remembered("services", self._services))
+        return self.use_services(self._cached("services", self._services))
 
     def lacks(self, component: str) -> list[str]:
         """Return a line if the file has no such component, or for each server that its `ready` command rejects."""
@@ -222,15 +238,15 @@ class HostsTarget(FileTarget):
             return ""
         if fault not in POSSIBLE:
             return f"{fault} is not possible outside a cluster"
-        return self._remembered(f"cannot-{fault}", lambda: self._refusal(fault))
+        return self._cached(f"cannot-{fault}", lambda: self._refusal(fault))
 
     def cannot_hit(self, name: str, fault: str) -> str:
         """Return why a server of the file's `servers` does not allow a fault; empty if it does, or for a product's.
 
         Such a server must not keep the stores from being tested, so `cannot` does not ask it.
         """
-        kind, server = self.servers[name]
-        if not is_other(kind):
+        component, server = self.servers[name]
+        if not is_other(component):
             return ""
         try:
             if not (why := server.cannot(fault)) and fault == "isolate":
@@ -240,18 +256,18 @@ class HostsTarget(FileTarget):
         return why
 
     def cannot_restart_in_partition(self) -> str:
-        if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self._of_products):
+        if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self._product_servers):
             return ""
         return "a restart would end the partition, unless each server has a machine of its own"
 
     def network(self, name: str) -> dict[str, str]:
         """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
-        if name not in self._of_products:
+        if name not in self._product_servers:
             all_servers = [server for _, server in self.servers.values()]
-            return self._remembered(
-                f"network-{name}", lambda: other_servers.network(self.servers[name][1], all_servers)
+            return self._cached(
+                f"network-{name}", lambda: other_servers.network(self.servers[name].server, all_servers)
             )
-        return self._remembered("networks", self._networks)[name]
+        return self._cached("networks", self._networks)[name]
 
     def output_of(self, instance: Instance, words: list[str], within: float) -> str:
         """Run a command in the container or on the machine of an instance."""
@@ -278,18 +294,19 @@ class HostsTarget(FileTarget):
         ]
 
     def _located(self, name: str) -> dict[str, Any]:
-        kind, server = self.servers[name]
-        address, port, known_as = Location("", 0) if is_other(kind) else server.locate()
-        if not isinstance(server, Container) and len(floating := self.parts[kind].entrances) == 1:
+        """Return a server's `Instance` as JSON."""
+        component, server = self.servers[name]
+        address, port, known_as = Location("", 0) if is_other(component) else server.locate()
+        if not isinstance(server, Container) and len(floating := self.parts[component].entrances) == 1:
             known_as = tuple(each for each in known_as if each != floating[0][0])  # it moves to the next leader
         node = name if isinstance(server, Container) else str(server.host)
-        return asdict(Instance(name, kind, 0, address, port, node, ",".join(known_as), server.entry["port"]))
+        return asdict(Instance(name, component, 0, address, port, node, ",".join(known_as), server.entry["port"]))
 
     def _services(self) -> dict[str, Any]:
         return self.look_up_services(self._service_of)
 
     def _service_of(self, part: Part) -> Service:
-        first = next(server for kind, server in self.servers.values() if kind == part.kind)
+        first = next(server for component, server in self.servers.values() if component == part.kind)
         service = accounts.service_of(part, first, self._private)
         if part.place != ENDPOINT and part.entry.checks_names(service):
             service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._names_of(part))))
@@ -311,49 +328,54 @@ class HostsTarget(FileTarget):
         return accounts.of_any(key, source, [server for _, server in self.servers.values()])
 
     def _refusal(self, fault: str) -> str:
-        reasons = self._of_each(lambda name: self.servers[name][1].cannot(fault), self._of_products)
+        """Return why one of the products' servers does not allow a basic fault; empty if all do."""
+        reasons = self._of_each(lambda name: self.servers[name].server.cannot(fault), self._product_servers)
         if why := next(filter(None, reasons.values()), ""):
             return why
         try:
-            if fault == "isolate" and self._of_products:
-                self.network(self._of_products[0])
+            if fault == "isolate" and self._product_servers:
+                self.network(self._product_servers[0])
         except PlatformError as error:
             return str(error)
         return ""
 
     def _networks(self) -> dict[str, dict[str, str]]:
         """Cut off a whole machine only if neither this run nor another server of the same kind is on it."""
-        found = self._of_each(lambda name: self.servers[name][1].network(), self._of_products)
-        sharing = Counter((self.servers[name][0], network.get("id")) for name, network in found.items())
-        for name, (kind, server) in self.servers.items():
-            if name in found and isinstance(server, Process):
-                alone = found[name]["id"] != own_network_id() and sharing[kind, found[name]["id"]] == 1
-                found[name]["cuts"] = "machine" if alone else "processes"
+        networks = self._of_each(lambda name: self.servers[name].server.network(), self._product_servers)
+        sharing = Counter((self.servers[name].component, network.get("id")) for name, network in networks.items())
+        for name, (component, server) in self.servers.items():
+            if name in networks and isinstance(server, Process):
+                alone = networks[name]["id"] != own_network_id() and sharing[component, networks[name]["id"]] == 1
+                networks[name]["cuts"] = "machine" if alone else "processes"
                 if not alone:
-                    server.check_process_cut(found[name]["tool"])
-        self._of_each(lambda name: reach.check_possible(self.servers[name][1], found[name]), self._of_products)
-        return found
+                    server.check_process_cut(networks[name]["tool"])
+        self._of_each(
+            lambda name: reach.check_possible(self.servers[name].server, networks[name]), self._product_servers
+        )
+        return networks
 
     @cached_property
-    def _of_products(self) -> list[str]:
+    def _product_servers(self) -> list[str]:
         """The servers that are not in the file's `servers`. Only they decide which faults the platform allows."""
-        return [name for name, (kind, _) in self.servers.items() if not is_other(kind)]
+        return [name for name, (component, _) in self.servers.items() if not is_other(component)]
 
     def _of_each(self, ask: Callable[[str], T], only: list[str] | None = None) -> dict[str, T]:
+        """Call `ask` with the name of each server, or of `only` these, at the same time."""
         names = list(self.servers) if only is None else only
         with ThreadPoolExecutor() as pool:
             return dict(zip(names, pool.map(ask, names), strict=True))
 
-    def _remembered(self, key: str, find: Callable[[], T]) -> T:
-        if (known := self._recalled(key)) is None:
-            self._remember(key, known := find())
+    def _cached(self, key: str, find: Callable[[], T]) -> T:
+        """Return a value that any process of the run has stored, or else find and store it."""
+        if (known := self._from_cache(key)) is None:
+            self._to_cache(key, known := find())
         return known
 
-    def _recalled(self, key: str) -> Any:
+    def _from_cache(self, key: str) -> Any:
         file = self._shared / f"known-{key}.json"
         return json.loads(file.read_text(encoding="utf-8")) if self._in_use and file.exists() else self._known.get(key)
 
-    def _remember(self, key: str, value: Any) -> None:
+    def _to_cache(self, key: str, value: Any) -> None:
         self._known[key] = value
         if self._in_use:
             draft = self._shared / f"draft-{os.getpid()}-{id(value)}"

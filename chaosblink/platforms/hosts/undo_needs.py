@@ -1,4 +1,8 @@
-"""Finds out before any fault whether its undo would work: its programs exist, and they outlive the ssh login."""
+"""Finds out before any fault whether its undo would work: its programs exist, and they outlive the ssh login.
+
+A fault on a host is undone by a shell script there, which a timer starts even if the run has died. It may run the
+`start` and `stop` commands from the user's platform file. `has`, `inside` and the like are functions in `scripts`.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts.shell import Shell, assigned
 
 OF_THE_TIMER = ("setsid", "sleep", "awk")
+"""The programs that the timer's script needs."""
 WRAPPERS = {"env": "uC", "nohup": "", "setsid": "", "nice": "n", "sudo": "ugD", "runuser": "ugG"}
 """Programs that run the rest of their words, with their options that take a value."""
 OWN_SEARCH = re.compile(r"PATH=.*|-[a-zA-Z]*[ilscCDS][a-zA-Z]*|--(login|command|chdir|shell)\b.*")
@@ -33,7 +38,7 @@ def check(shell: Shell, commands: dict[str, str]) -> None:
 
 
 def programs(words: list[str]) -> Iterator[str]:
-    """Yield the program of a command, and those that it runs for certain."""
+    """Yield a command's program and, if that is a wrapper such as `sudo`, the program that it certainly runs."""
     rest = iter(words)
     wrapper, takes_values = None, ""
     for word in rest:

@@ -1,4 +1,8 @@
-"""Issues one certificate for a cluster's agents and one for its runs; neither can be used for the other purpose."""
+"""Issues one certificate for a cluster's agents and one for its runs; neither can be used for the other purpose.
+
+An agent is our privileged pod on each node, which injects faults when a run asks for them over HTTPS. Both sides
+present a certificate.
+"""
 
 from __future__ import annotations
 

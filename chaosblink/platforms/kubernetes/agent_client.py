@@ -1,4 +1,8 @@
-"""The client of one agent. It maps the agent's times to the run's clock, bracketed by request and reply."""
+"""The run's client of one agent. It converts the agent's times to the run's clock.
+
+An agent is our privileged pod on each node, which injects faults when a run asks for them over HTTPS. A time of the
+agent lies between the request and its reply, which bounds the error of that conversion.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,9 @@ SERVER_NAME = "chaosblink-agent"
 """All agents share one certificate, so it contains this name instead of a node's address."""
 PORT = 7443
 CONNECT_S = 3.0
+"""Seconds for connecting to an agent."""
 CONTACT_EVERY_S = 3.0
+"""Seconds between two heartbeats."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,21 +87,21 @@ class Agent:
                 extensions={"sni_hostname": SERVER_NAME},
             )
             got = time.monotonic_ns()
-            said = answer.json()
+            content = answer.json()
         except (httpx.HTTPError, ValueError) as error:
             raise PlatformError(
                 f"the agent of {self.node} does not answer: {str(error) or type(error).__name__}"
             ) from None
         if answer.status_code != 200:
-            raise PlatformError(f"the agent of {self.node} refuses: {said.get('error', answer.status_code)}")
-        return Reply(said["result"], sent, said["received"], said["replied"], got)
+            raise PlatformError(f"the agent of {self.node} refuses: {content.get('error', answer.status_code)}")
+        return Reply(content["result"], sent, content["received"], content["replied"], got)
 
     def close(self) -> None:
         """Close the connection."""
         self._client.close()
 
 
-_kept: dict[str, threading.Thread] = {}
+_heartbeats: dict[str, threading.Thread] = {}
 
 
 def keep_contact(agent: Agent) -> None:
@@ -104,20 +110,20 @@ def keep_contact(agent: Agent) -> None:
     The process that injects faults does this: when it dies with its run, the agent undoes the faults.
     """
 
-    def tell() -> None:
+    def beat() -> None:
         while True:
             with contextlib.suppress(PlatformError):  # a restarting agent undoes all faults on its own
                 agent.ask("contact", {})
             time.sleep(CONTACT_EVERY_S)
 
-    if agent.node not in _kept:
-        _kept[agent.node] = threading.Thread(target=tell, daemon=True)
-        _kept[agent.node].start()
+    if agent.node not in _heartbeats:
+        _heartbeats[agent.node] = threading.Thread(target=beat, daemon=True)
+        _heartbeats[agent.node].start()
 
 
 @lru_cache
 def _trust(directory: str) -> ssl.SSLContext:
-    place = Path(directory)
-    context = lenient(ssl.create_default_context(cafile=str(place / "ca.crt")))  # the CA of 0.7.0 has no key usage
-    context.load_cert_chain(place / "tls.crt", place / "tls.key")
+    folder = Path(directory)
+    context = lenient(ssl.create_default_context(cafile=str(folder / "ca.crt")))  # the CA of 0.7.0 has no key usage
+    context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
     return context

@@ -1,4 +1,8 @@
-"""What `chaosblink allow` and `disallow` do for any platform. A failed `allow` leaves earlier grants as they were."""
+"""What `chaosblink allow` and `disallow` do for any platform. A failed `allow` leaves earlier grants as they were.
+
+`chaosblink allow` installs the agents (our privileged pods that inject faults) and the rights of a run. It also labels
+the namespaces in which chaos is allowed. `disallow` removes all of that.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from chaosblink.waiting import Timeout, require, until
 
 Progress = Callable[[str], None]
 AGENTS_WITHIN_S = 180.0
+"""Seconds for all agents to pull their image and become ready."""
 KEPT = ("Namespace", "PersistentVolumeClaim")
 """Kinds that grant nothing and may hold run folders."""
 
@@ -22,13 +27,13 @@ def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelle
 
     Agents first undo open faults. The runs' volume stays.
     """
-    made = render("suite", image="none", certificate="none")
-    agents = agent_placement.daemon_set(made)
-    made += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
+    installed = render("suite", image="none", certificate="none")
+    agents = agent_placement.daemon_set(installed)
+    installed += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
     applier = Applier(api)
     applier.remove([agents])
     require(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
-    applier.remove([each for each in (*made, *further) if each is not agents and each["kind"] not in KEPT])
+    applier.remove([each for each in (*installed, *further) if each is not agents and each["kind"] not in KEPT])
     for namespace in labelled:
         label(api, namespace, None)
     progress(f"chaos is not allowed in cluster {api.cluster} any more")
@@ -39,9 +44,9 @@ def until_agents_are_ready(api: Api) -> None:
 
     def ready() -> bool:
         path = f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent"
-        found = api.ask("get the agents' daemonset", path)
-        status = found.get("status", {})
-        current = status.get("observedGeneration") == found["metadata"]["generation"]
+        agents = api.ask("get the agents' daemonset", path)
+        status = agents.get("status", {})
+        current = status.get("observedGeneration") == agents["metadata"]["generation"]
         wanted = status.get("desiredNumberScheduled", 0)
         return bool(current and wanted and status.get("updatedNumberScheduled") == status.get("numberReady") == wanted)
 
@@ -99,7 +104,7 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
         try:
             label(api, name, None)
         except PlatformError:
-            restored &= not _still(api, name)
+            restored &= not _may_still_allow(api, name)
     for manifest, earlier in reversed(before):
         try:
             if earlier is not None:
@@ -112,7 +117,7 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
     return restored
 
 
-def _still(api: Api, namespace: str) -> bool:
+def _may_still_allow(api: Api, namespace: str) -> bool:
     """Return whether a namespace may have the label; a user who cannot remove it usually could not set it."""
     try:
         return _allows(api, namespace)

@@ -90,6 +90,7 @@ OTHER_PLACES = (
     "servers may also be containers (`chaosblink describe --compose PROJECT`), machines over ssh, "
     "or processes on this machine (docs/guides/your-servers.md)"
 )
+"""The hint for a user who has no kubeconfig."""
 
 
 class Api:
@@ -116,8 +117,8 @@ class Api:
     ) -> Json:
         """Return the JSON answer; `what` completes "no permission to ...", `query` is for the URL (labelSelector)."""
         content = "" if body is None else json.dumps(body)
-        kind = patch if method == "PATCH" else "application/json"
-        answer = self.patiently(lambda: self._answer(what, path, query, PATIENCE[1], method, kind, content))
+        content_type = patch if method == "PATCH" else "application/json"
+        answer = self.patiently(lambda: self._answer(what, path, query, PATIENCE[1], method, content_type, content))
         with connection(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
             return dict(json.loads(answer.data))
 
@@ -142,12 +143,12 @@ class Api:
             self._kinds[root] = {each["kind"]: each for each in served if "/" not in each["name"]}
         if kind not in self._kinds[root]:
             raise Missing(f"cluster {self.cluster} has no kind {kind} of {version}")
-        found = self._kinds[root][kind]
-        place = f"/namespaces/{metadata.get('namespace', 'default')}" if found["namespaced"] else ""
-        return f"{root}{place}/{found['name']}/{metadata['name']}"
+        resource = self._kinds[root][kind]
+        scope = f"/namespaces/{metadata.get('namespace', 'default')}" if resource["namespaced"] else ""
+        return f"{root}{scope}/{resource['name']}/{metadata['name']}"
 
     def patiently(self, request: Callable[[], T]) -> T:
-        """Repeat a request when the API says, as long as it is throttled; the API has not acted on such a request."""
+        """Repeat a request for as long as the API throttles it. The API has not acted on such a request."""
         return tenacity.Retrying(
             retry=tenacity.retry_if_exception_type(Throttled),
             wait=_as_asked,
@@ -156,7 +157,14 @@ class Api:
         )(request)
 
     def _answer(
-        self, what: str, path: str, query: Json, within: float, method: str = "GET", kind: str = "", body: str = ""
+        self,
+        what: str,
+        path: str,
+        query: Json,
+        within: float,
+        method: str = "GET",
+        content_type: str = "",
+        body: str = "",
     ) -> urllib3.BaseHTTPResponse:
         """Return the answer before its body is read."""
         with connection(f"cluster {self.cluster} cannot be reached"):
@@ -164,28 +172,28 @@ class Api:
                 method,
                 self.configuration.host + (f"{path}?{urlencode(query)}" if query else path),
                 body=body or None,
-                headers={"Accept": "application/json, */*", "Content-Type": kind, **self.credentials()},
+                headers={"Accept": "application/json, */*", "Content-Type": content_type, **self.credentials()},
                 timeout=urllib3.Timeout(connect=PATIENCE[0], read=within),
                 preload_content=False,
             )
             if answer.status == 429 and (after_s := retry_after(answer.headers.get("Retry-After"))):
-                raise Throttled(f"cluster {self.cluster} would not {what} now: {_said(answer)}", after_s)
+                raise Throttled(f"cluster {self.cluster} would not {what} now: {_message_of(answer)}", after_s)
             if "html" in answer.headers.get("Content-Type", ""):
                 raise Away(f"cluster {self.cluster} did not {what}: it answered with a web page, probably from a proxy")
             if answer.status >= 300:
-                raise self._refusal(what, answer.status, _said(answer))
+                raise self._refusal(what, answer.status, _message_of(answer))
         return answer
 
     def namespace(self, name: str) -> Json:
         return self.ask(f"get namespace {name}", f"{CORE}/namespaces/{name}")
 
     def secret(self, namespace: str, name: str) -> dict[str, bytes]:
-        found = self.ask(f"get secret {namespace}/{name}", f"{CORE}/namespaces/{namespace}/secrets/{name}")
-        return {key: base64.b64decode(text) for key, text in (found.get("data") or {}).items()}
+        answer = self.ask(f"get secret {namespace}/{name}", f"{CORE}/namespaces/{namespace}/secrets/{name}")
+        return {key: base64.b64decode(text) for key, text in (answer.get("data") or {}).items()}
 
     def config_map(self, namespace: str, name: str) -> dict[str, str]:
-        found = self.ask(f"get configmap {namespace}/{name}", f"{CORE}/namespaces/{namespace}/configmaps/{name}")
-        return dict(found.get("data") or {})
+        answer = self.ask(f"get configmap {namespace}/{name}", f"{CORE}/namespaces/{namespace}/configmaps/{name}")
+        return dict(answer.get("data") or {})
 
     def pod(self, namespace: str, name: str) -> Json:
         """Return a pod; Missing if there is none with this name."""
@@ -224,21 +232,21 @@ class Api:
             for line in answer:
                 yield line.removesuffix(b"\n").decode(errors="replace")
 
-    def _refusal(self, what: str, status: int, said: str) -> PlatformError:
+    def _refusal(self, what: str, status: int, message: str) -> PlatformError:
         if status == 404:
             return Missing(f"cluster {self.cluster}: nothing found when trying to {what}")
         if status == 409:
             return Conflict(f"cluster {self.cluster}: conflict when trying to {what}")
         if status == 401:
             expired = "the login has expired or is not valid: log in again"
-            return PlatformError(f"cluster {self.cluster}: no permission to {what} ({said}); {expired}")
+            return PlatformError(f"cluster {self.cluster}: no permission to {what} ({message}); {expired}")
         if status == 403:
-            return PlatformError(f"cluster {self.cluster}: no permission to {what} ({said})")
+            return PlatformError(f"cluster {self.cluster}: no permission to {what} ({message})")
         if status == 429:
-            return Later(f"cluster {self.cluster} would not {what} now: {said}")
+            return Later(f"cluster {self.cluster} would not {what} now: {message}")
         if status in (500, 502, 503, 504):
-            return Away(f"cluster {self.cluster} could not {what}: {status} {said}")
-        return PlatformError(f"cluster {self.cluster} would not {what}: {status} {said}")
+            return Away(f"cluster {self.cluster} could not {what}: {status} {message}")
+        return PlatformError(f"cluster {self.cluster} would not {what}: {status} {message}")
 
 
 def retry_after(header: str | None) -> float | None:
@@ -250,6 +258,7 @@ def retry_after(header: str | None) -> float | None:
 
 
 def _as_asked(state: tenacity.RetryCallState) -> float:
+    """Return the seconds that the API has asked us to wait."""
     error = state.outcome.exception() if state.outcome else None
     return error.after_s if isinstance(error, Throttled) else 0.0
 
@@ -265,7 +274,7 @@ def _accept_old_cas(pool: dict[str, Any]) -> None:
         pool["ssl_context"] = context
 
 
-def _said(answer: urllib3.BaseHTTPResponse) -> str:
+def _message_of(answer: urllib3.BaseHTTPResponse) -> str:
     try:
         return " ".join(str(json.loads(answer.data)["message"]).split())
     except (TypeError, ValueError, KeyError):
@@ -321,5 +330,7 @@ def context_of(name: str) -> str:
 
 def _contexts() -> str:
     """List the contexts, also if none is current (then `list_kube_config_contexts` would fail)."""
-    found = kubeconfig.contexts()
-    return f"there is no kubeconfig; {OTHER_PLACES}" if found is None else f"there are {', '.join(found) or 'none'}"
+    contexts = kubeconfig.contexts()
+    return (
+        f"there is no kubeconfig; {OTHER_PLACES}" if contexts is None else f"there are {', '.join(contexts) or 'none'}"
+    )

@@ -1,4 +1,9 @@
-"""The Target of a platform file in a cluster: the pods, Services and Secrets that the file names."""
+"""The `Target` for a platform file whose servers are pods, and the checks that the cluster has what the file names.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
+`Part`. It names a namespace, a label selector for its pods, a Service, and the Secrets with the clients' account. A
+`Member` is a server with its pod.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ from chaosblink.system.environment import DESCRIPTION
 from chaosblink.system.state import write_private
 
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
+"""This and the next two texts are advice for the user: on unreachable pods, a Service, and a mesh."""
 KEEPS_DEAD_PODS = (
     "includes pods that are not ready, so it may keep sending clients to a dead server; "
     "set its publishNotReadyAddresses to false"
@@ -46,21 +52,33 @@ IN_MESH = (
 
 def members(api: Api, part: Part) -> list[Member]:
     """Return the selected pods that have an address and have not ended, sorted by name."""
-    found = []
+    selected = []
     for pod in sorted(api.pods(part.namespace, part.selector), key=lambda pod: str(pod["metadata"]["name"])):
         if (address := pod["status"].get("podIP")) and pod["status"].get("phase") not in ("Succeeded", "Failed"):
             instance = Instance(pod["metadata"]["name"], part.kind, 0, address, part.port, pod["spec"]["nodeName"])
-            found.append(Member(instance, part.namespace, pod, {}, _container(pod, part)))
-    return found
+            selected.append(Member(instance, part.namespace, pod, {}, _container(pod, part)))
+    return selected
 
 
 def _container(pod: Json, part: Part) -> str:
-    boxes = {box["name"]: [one["containerPort"] for one in box.get("ports", [])] for box in pod["spec"]["containers"]}
-    servers = [name for name in boxes if is_other(part.kind) or not PROXY_OR_EXPORTER.search(name)] or list(boxes)
-    fit = [part.container] if part.container else [name for name in boxes if part.port in boxes[name]] or servers
-    if len(fit) != 1 or fit[0] not in boxes:
-        raise PlatformError(f"set {part.kind}.container to the server of {pod['metadata']['name']}: {', '.join(boxes)}")
-    return fit[0]
+    """Return the name of the server's container: the one that the file names, or else the one with its port."""
+    ports_by_container = {
+        container["name"]: [one["containerPort"] for one in container.get("ports", [])]
+        for container in pod["spec"]["containers"]
+    }
+    servers = [
+        name for name in ports_by_container if is_other(part.kind) or not PROXY_OR_EXPORTER.search(name)
+    ] or list(ports_by_container)
+    candidates = (
+        [part.container]
+        if part.container
+        else [name for name in ports_by_container if part.port in ports_by_container[name]] or servers
+    )
+    if len(candidates) != 1 or candidates[0] not in ports_by_container:
+        raise PlatformError(
+            f"set {part.kind}.container to the server of {pod['metadata']['name']}: {', '.join(ports_by_container)}"
+        )
+    return candidates[0]
 
 
 def _service(api: Api, part: Part) -> Json:
@@ -81,21 +99,21 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 
 def credentials(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file, its Secrets and its pods; PlatformError if any lacks."""
-    read = {name: held for name in part.secrets if (held := _secret(api, part, name)) is not None}
-    refuse(_lacking(api, part, read))
-    named = {name: read[secret][key] for name, (secret, key) in part.sources.items()}
+    secrets = {name: content for name in part.secrets if (content := _secret(api, part, name)) is not None}
+    refuse(_lacking(api, part, secrets))
+    named = {name: secrets[secret][key] for name, (secret, key) in part.sources.items()}
     files = {name: _in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
-    held = part.entry.values(part.written, read.get(part.secret, {}), named | files)
-    needed = part.entry.needed(held) if part.secret or files else ()
-    if lacking := [name for name in needed if name not in held]:
+    values = part.entry.values(part.written, secrets.get(part.secret, {}), named | files)
+    needed = part.entry.needed(values) if part.secret or files else ()
+    if lacking := [name for name in needed if name not in values]:
         if not part.secret:
             raise PlatformError(f"{part.kind}: its account has no {' or '.join(lacking)}; add a `secret` with that")
-        has = list(read[part.secret])
+        keys = list(secrets[part.secret])
         raise PlatformError(
-            f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(has) or 'no keys'}, "
-            f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, has) for name in lacking)}"
+            f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(keys) or 'no keys'}, "
+            f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, keys) for name in lacking)}"
         )
-    return held | {key: _resolved(api, part, key) for key in part.endpoints}
+    return values | {key: _resolved(api, part, key) for key in part.endpoints}
 
 
 def _resolved(api: Api, part: Part, key: str) -> str:
@@ -110,26 +128,27 @@ def _resolved(api: Api, part: Part, key: str) -> str:
 
 def _secret(api: Api, part: Part, name: str) -> dict[str, str] | None:
     try:
-        held = api.secret(part.namespace, name)
+        content = api.secret(part.namespace, name)
     except Missing:
         return None
-    return {key: value.decode(errors="replace").strip("\r\n") for key, value in held.items()}
+    return {key: value.decode(errors="replace").strip("\r\n") for key, value in content.items()}
 
 
-def _lacking(api: Api, part: Part, read: dict[str, dict[str, str]]) -> Iterator[str]:
+def _lacking(api: Api, part: Part, secrets: dict[str, dict[str, str]]) -> Iterator[str]:
     """Yield a line for each Secret of a part that was not found, and for each key that one of the others lacks."""
-    for name in (each for each in part.secrets if each not in read):
+    for name in (each for each in part.secrets if each not in secrets):
         if name == part.secret:
-            yield f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {', '.join(_wanted(api, part))}"
+            wanted = ", ".join(_keys_of_new_secret(api, part))
+            yield f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {wanted}"
         else:
             yield f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another"
     for name, (secret, key) in part.sources.items():
-        if secret in read and key not in read[secret]:
-            keys = ", ".join(read[secret]) or "none"
+        if secret in secrets and key not in secrets[secret]:
+            keys = ", ".join(secrets[secret]) or "none"
             yield f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}"
 
 
-def _wanted(api: Api, part: Part) -> tuple[str, ...]:
+def _keys_of_new_secret(api: Api, part: Part) -> tuple[str, ...]:
     """Return the keys of a new Secret. Unless the entry decides, they depend on the product, as for `describe`."""
     if (needed := part.entry.needed(part.written)) != part.entry.account:
         return needed
@@ -153,22 +172,24 @@ def _in_pod(api: Api, part: Part, name: str, path: str) -> str:
     raise PlatformError(f"{part.kind}.keys.{name}: {path} cannot be read ({why}); name another file, or a Secret")
 
 
-def _in_header(api: Api, parts: Parts, place: str, source: str) -> str:
-    """Return the value of `secret:NAME/KEY`, which the file has at this place."""
+def _in_header(api: Api, parts: Parts, key_in_file: str, source: str) -> str:
+    """Return the value of `secret:NAME/KEY`, which the file has under `key_in_file`."""
     namespace, name, key = path_keys.in_secret(source, parts.namespaces[0])
     try:
-        held = api.secret(namespace, name)
+        content = api.secret(namespace, name)
     except Missing:
-        raise PlatformError(f"{place}: {namespace} has no Secret {name}; create it, or name another") from None
-    if key not in held:
-        raise PlatformError(f"{place}: the Secret {name} has no key {key}; its keys are {', '.join(held) or 'none'}")
-    return held[key].decode(errors="replace")
+        raise PlatformError(f"{key_in_file}: {namespace} has no Secret {name}; create it, or name another") from None
+    if key not in content:
+        raise PlatformError(
+            f"{key_in_file}: the Secret {name} has no key {key}; its keys are {', '.join(content) or 'none'}"
+        )
+    return content[key].decode(errors="replace")
 
 
-def _remedy(part: Part, name: str, has: list[str]) -> str:
+def _remedy(part: Part, name: str, keys: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
     other_keys = components.KNOWN[part.kind].signs().other_keys
-    likely = [key for key in has if key in other_keys.get(name, ()) or name in key.lower()]
+    likely = [key for key in keys if key in other_keys.get(name, ()) or name in key.lower()]
     if not likely and name in part.entry.settings:
         return f"add `{name}: NAME` to the entry"
     return f"add `keys: {{{name}: {(likely or ['KEY'])[0]}}}` to the entry"
@@ -245,10 +266,8 @@ class DescribedTarget(KubernetesTarget, FileTarget):
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""
         self.api, self.name, self.parts, self.state, self._private = api, name, parts, state, private or state
-        self.options, self.settings = (
-            os.environ.get("CHAOSBLINK_OPTIONS", ""),
-            path_keys.without_header_values(parts.content),
-        )
+        self.options = os.environ.get("CHAOSBLINK_OPTIONS", "")
+        self.settings = path_keys.without_header_values(parts.content)
         self.granted: list[str] = []
         self._listing, self._agents = Selected(api, parts), {}
 
@@ -281,8 +300,8 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         """Return a line for each of a component's servers that is missing or not ready."""
         if component not in self.parts:
             return [self.why_absent(component)]
-        found = [each for each in self._listing.members() if each.instance.component == component]
-        staying = [each for each in found if each.pod and "deletionTimestamp" not in each.pod["metadata"]]
+        pods = [each for each in self._listing.members() if each.instance.component == component]
+        staying = [each for each in pods if each.pod and "deletionTimestamp" not in each.pod["metadata"]]
         lines = [f"{each.instance.name} is not ready" for each in staying if each.pod and not ready(each.pod)]
         wanted = self.copies[component]
         return lines if len(staying) >= wanted else [*lines, f"only {len(staying)} of {wanted} servers run"]
@@ -307,7 +326,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         file = self._private / "description.json"
         if not file.exists():
             services = self.look_up_services(self._service)
-            copies = {kind: len(self.instances(kind)) for kind in self.parts}
+            copies = {component: len(self.instances(component)) for component in self.parts}
             write_private(file, json.dumps({"services": services, "copies": copies}).encode())
         return dict(json.loads(file.read_text()))
 
@@ -321,16 +340,21 @@ class DescribedTarget(KubernetesTarget, FileTarget):
     def _raw_log(self, instance: Instance, after: float) -> str:
         return self._pod_log(instance, after, limitBytes=logs.READ, timestamps="true")
 
-    def _warnings(self, kind: str) -> list[str]:
-        part = self.parts[kind]
+    def _warnings(self, component: str) -> list[str]:
+        part = self.parts[component]
         if part.service and _service(self.api, part).get("publishNotReadyAddresses"):
-            return [f"{kind}: the Service {part.service_name} {KEEPS_DEAD_PODS}"]
+            return [f"{component}: the Service {part.service_name} {KEEPS_DEAD_PODS}"]
         return []
 
     def _hang_up_cause(self, servers: list[Instance]) -> str:
         specs = [(self.member(each).pod or {}).get("spec", {}) for each in servers]
-        boxes = [box["name"] for spec in specs for key in ("containers", "initContainers") for box in spec.get(key, ())]
-        return IN_MESH if "istio-proxy" in boxes else ""
+        containers = [
+            container["name"]
+            for spec in specs
+            for key in ("containers", "initContainers")
+            for container in spec.get(key, ())
+        ]
+        return IN_MESH if "istio-proxy" in containers else ""
 
 
 def open_cluster(name: str) -> KubernetesTarget:

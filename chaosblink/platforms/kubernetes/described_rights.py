@@ -1,4 +1,9 @@
-"""Lists, grants, checks and revokes the rights that runs need on the platform of a platform file."""
+"""Lists, grants, checks and revokes the rights that runs need on the platform of a platform file.
+
+`chaosblink allow` installs the agents (our privileged pods that inject faults) and the rights of a run. `parts` are the
+entries of the platform file, the user's description of their pods. `allow --also` grants further rights, such as
+draining a node.
+"""
 
 from __future__ import annotations
 
@@ -21,20 +26,20 @@ ALSO = "chaosblink.io/also"
 
 
 def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
-    """Return the Secrets and Services of each namespace."""
-    found: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
+    """Return the names of the Secrets and Services that the file uses, by namespace and resource."""
+    by_namespace: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
     for part in parts.values():
         services = [each.partition(":")[0] for each in (part.service, *part.endpoints.values())]
         for resource, name in (*(("secrets", each) for each in part.secrets), *(("services", s) for s in services)):
             if name:
-                found[part.namespace].setdefault(resource, []).append(name)
+                by_namespace[part.namespace].setdefault(resource, []).append(name)
     for source in path_keys.sources(parts.paths):
         namespace, name, _ = path_keys.in_secret(source, parts.namespaces[0])
-        found[namespace].setdefault("secrets", []).append(name)
-    return found
+        by_namespace[namespace].setdefault("secrets", []).append(name)
+    return by_namespace
 
 
-def _entered(parts: Parts) -> list[str]:
+def _namespaces_with_exec(parts: Parts) -> list[str]:
     """Return the namespaces in whose pods every run starts commands: to help a server, or to read a file."""
     return [part.namespace for part in parts.values() if AFTER_START in part.written or files_in_pod(part.written)]
 
@@ -52,19 +57,24 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
         raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
     tls, certificate = agent_certificates.as_secrets()
     namespace, *suite = render("suite", image=image, certificate=certificate, openshift=api.is_openshift())
-    own = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
-    pulling = agent_placement.pulling(api, pull_secret, own) if pull_secret else []
-    _place(api, parts, agent_placement.daemon_set(own))
+    in_our_namespace = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
+    pulling = agent_placement.pulling(api, pull_secret, in_our_namespace) if pull_secret else []
+    _place_agents(api, parts, agent_placement.daemon_set(in_our_namespace))
     # This policy lets a run change nothing of a node but its cordon.
-    own += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
+    in_our_namespace += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
     logged = [part.namespace for part in parts.values() if part.log]
     roles = render(
-        "described", named=_named(parts), also=sorted(also), nodes=nodes, logged=logged, entered=_entered(parts)
+        "described",
+        named=_named(parts),
+        also=sorted(also),
+        nodes=nodes,
+        logged=logged,
+        entered=_namespaces_with_exec(parts),
     )
-    return [namespace, *tls, *pulling, *own, *roles]
+    return [namespace, *tls, *pulling, *in_our_namespace, *roles]
 
 
-def _place(api: Api, parts: Parts, agents: Json) -> None:
+def _place_agents(api: Api, parts: Parts, agents: Json) -> None:
     """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
     nodes = {member.instance.node for part in parts.values() for member in described.members(api, part)}
     earlier = existing(api, agents)
@@ -77,6 +87,7 @@ def _place(api: Api, parts: Parts, agents: Json) -> None:
 
 
 def _namespaces(objects: list[Json]) -> list[str]:
+    """Return the platform's namespaces: those in which the objects give runs a role."""
     return [one["metadata"]["namespace"] for one in objects if (one["kind"], one["metadata"]["name"]) == ("Role", ROLE)]
 
 
@@ -118,8 +129,8 @@ def guard(api: Api, parts: Parts, options: str) -> list[str]:
             allowed, role = False, {"rules": []}
         also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO, "").split())
         granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
-        allowed &= namespace not in _entered(parts) or "pods/exec" in granted
-        if not allowed or any(set(wanted) - set(granted.get(kind, [])) for kind, wanted in named.items()):
+        allowed &= namespace not in _namespaces_with_exec(parts) or "pods/exec" in granted
+        if not allowed or any(set(wanted) - set(granted.get(resource, [])) for resource, wanted in named.items()):
             raise PlatformError(
                 f"namespace {namespace} does not allow chaos for this file; "
                 f"its operator can allow it: chaosblink allow {options} --image IMAGE"

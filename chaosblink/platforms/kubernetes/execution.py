@@ -56,12 +56,12 @@ def execute(
                 printed = socket.read_stdout(timeout=0)
             output.write(printed or b"")
         output.write(socket.read_stdout() or b"")
-        complaint, outcome = socket.read_stderr() or b"", socket.read_channel(ERROR_CHANNEL)
+        stderr, outcome = socket.read_stderr() or b"", socket.read_channel(ERROR_CHANNEL)
     if not outcome:
         raise Away(f"{broken} before {command[0]} had ended")
     if why := _failure(outcome):
-        said = " ".join(complaint.decode(errors="replace").split())[-300:]
-        raise PlatformError(f"{command[0]} in {pod} {why}: {said}".rstrip(": "))
+        message = " ".join(stderr.decode(errors="replace").split())[-300:]
+        raise PlatformError(f"{command[0]} in {pod} {why}: {message}".rstrip(": "))
 
 
 def output_of(
@@ -87,8 +87,8 @@ def _failure(outcome: bytes) -> str:
 def _opened(api: Api, place: tuple[str, str, str], command: list[str], stdin: bool) -> Any:
     namespace, pod, container = place
     streams = {"stdin": str(stdin).lower(), "stdout": "true", "stderr": "true"}
-    asked = urlencode({"container": container, "command": command, **streams}, doseq=True)
-    path = f"{CORE}/namespaces/{namespace}/pods/{pod}/exec?{asked}"
+    query = urlencode({"container": container, "command": command, **streams}, doseq=True)
+    path = f"{CORE}/namespaces/{namespace}/pods/{pod}/exec?{query}"
     with connection(f"cluster {api.cluster} cannot be reached"):
         address = get_websocket_url(f"{api.configuration.host}{path}")
         try:
@@ -101,7 +101,9 @@ def _opened(api: Api, place: tuple[str, str, str], command: list[str], stdin: bo
 
 
 RUNS = f"{names.KEPT}/runs"
+"""The folder of the run folders on the suite's volume."""
 READY_WITHIN_S = 120.0
+"""Seconds for the reader's pod to start."""
 
 
 class Reader:

@@ -1,4 +1,8 @@
-"""Reaches the ports of pods through the cluster's API, with the user's own rights. Nothing is installed."""
+"""Reaches the ports of pods through the cluster's API, with the user's own rights. Nothing is installed.
+
+A way is one of the API's two means to get there: `portforward`, or `exec` with a relay in bash. Both use a WebSocket,
+here called a stream.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ LOOPBACK = "127.0.0.1"
 PROTOCOL = {"sec-websocket-protocol": "v4.channel.k8s.io"}
 """Each message begins with a byte that names its channel. We send on channel 0."""
 RELAY = 'exec 3<>"/dev/tcp/$0/$1" || exit; cat <&0 >&3 & cat <&3 & wait -n; kill $(jobs -p); wait'
-"""It waits for its children, because a PostgreSQL with pid 1 takes the death of an orphan for a crash."""
+"""A bash script that connects its input and output to the address $0 and the port $1.
+
+It waits for its children, because a PostgreSQL with pid 1 takes the death of an orphan for a crash.
+"""
 ON_CALL = f"echo; read -t 60 || exit 0; {RELAY}"
 """A relay that says when it has started, and connects when it gets a line."""
 SPARE_RELAYS = 3
@@ -62,6 +69,7 @@ class Tunnel:
                 self._spare += filter(None, (self._open("exec") for _ in range(SPARE_RELAYS)))
 
     def _forwards(self) -> bool:
+        """Return whether port forwarding reaches the server, which must listen on the pod's loopback for that."""
         if not (stream := self._open("portforward")):
             return False
         try:

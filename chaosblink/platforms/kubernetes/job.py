@@ -27,9 +27,11 @@ from chaosblink.waiting import Timeout, require, until
 STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
 ENDED_WITHIN_S = 120.0
+"""Seconds for the pod to end, after its log has ended or its Job was removed."""
 _RESUME_AFTER_S = 0.2
 Say = Callable[[str], None]
 FILES = names.MOUNTED / "values"
+"""The folder in the pod that has the platform file and the user's other files."""
 LARGEST = 900_000
 """Bytes of all files together; a Secret holds 1 MiB."""
 
@@ -91,8 +93,8 @@ class Job:
         self._applier.remove(self._objects)
 
     def _pod(self) -> dict[str, Any] | None:
-        found = self._api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={self.name}")
-        return found[0] if found else None
+        pods = self._api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={self.name}")
+        return pods[0] if pods else None
 
     def _state(self) -> dict[str, Any]:
         pod = self._pod()
@@ -191,7 +193,10 @@ def agents_image(api: Api) -> str:
 
 
 def _stores(parts: Parts) -> dict[str, bytes]:
-    """Return each store of another package that is a single module, with its entry point."""
+    """Return the files that install other packages' stores in the pod, whose image does not have them.
+
+    Only a store that is a single module can be taken along. A made-up dist-info folder holds its entry point.
+    """
     files, lines = {}, [f"[{plugins.PREFIX}stores]"]
     stores = [kind for kind in parts if kind in plugins.installed("stores")]
     for point in (plugins.installed("stores")[kind] for kind in stores if kind not in plugins.installed("components")):

@@ -34,8 +34,8 @@ def load(context: str, configuration: client.Configuration) -> None:
 
 def contexts() -> list[str] | None:
     """Return the names of the contexts, None if there is no kubeconfig; PlatformError if a file cannot be used."""
-    found = _merged().config
-    return None if found is None else [each.value["name"] for each in found.value["contexts"]]
+    merged = _merged().config
+    return None if merged is None else [each.value["name"] for each in merged.value["contexts"]]
 
 
 def _merged() -> _Merger:
@@ -80,17 +80,17 @@ def _is_entry(entry: Any, key: str) -> bool:
 
 def _settings(entry: dict[str, Any] | None) -> dict[str, Any]:
     """Return the settings of a cluster, context or user without the empty ones, and with names as text."""
-    found = {key: value for key, value in (entry or {}).items() if value not in (None, "", {}, [])}
-    return found | {key: str(found[key]) for key in ("cluster", "user") if key in found}
+    settings = {key: value for key, value in (entry or {}).items() if value not in (None, "", {}, [])}
+    return settings | {key: str(settings[key]) for key in ("cluster", "user") if key in settings}
 
 
 class _Loader(kube_config.KubeConfigLoader):
     """The library's loader only logs a failed login program, and then sends requests as an anonymous user."""
 
     def _load_user_token(self) -> bool:
-        if found := bool(super()._load_user_token()):
+        if has_token := bool(super()._load_user_token()):
             self.token: str = self.token.strip()  # a token's file usually ends with a line break
-        return found
+        return has_token
 
     def _load_cluster_info(self) -> None:
         if "server" not in self._cluster:  # the library would ask localhost
@@ -116,16 +116,18 @@ class _Loader(kube_config.KubeConfigLoader):
 def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> dict[str, str]:
     """Run the program of a user's `exec` and return the status of its ExecCredential."""
     name = str(program.get("command"))
-    asked: dict[str, Any] = {"interactive": sys.stdin.isatty() and program.get("interactiveMode") != "Never"}
+    spec: dict[str, Any] = {"interactive": sys.stdin.isatty() and program.get("interactiveMode") != "Never"}
     if program.get("provideClusterInfo"):
-        own = [one["extension"] for one in cluster.get("extensions") or [] if one["name"].endswith("k8s.io/exec")]
-        asked["cluster"] = cluster | ({"config": own[0]} if own else {})
-    request = {"apiVersion": program.get("apiVersion"), "kind": "ExecCredential", "spec": asked}
+        extensions = [
+            one["extension"] for one in cluster.get("extensions") or [] if one["name"].endswith("k8s.io/exec")
+        ]
+        spec["cluster"] = cluster | ({"config": extensions[0]} if extensions else {})
+    request = {"apiVersion": program.get("apiVersion"), "kind": "ExecCredential", "spec": spec}
     variables = {str(one["name"]): str(one["value"]) for one in program.get("env") or []}
     try:
         child = subprocess.Popen(
             [name, *map(str, program.get("args") or [])],
-            stdin=None if asked["interactive"] else subprocess.DEVNULL,
+            stdin=None if spec["interactive"] else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=None if sys.stderr.isatty() else subprocess.PIPE,
             cwd=folder or None,
@@ -136,8 +138,8 @@ def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> di
         raise PlatformError(f"the kubeconfig's login program {name} cannot start ({error.strerror}): {hint}") from None
     printed, complaint = _output(child)
     if child.returncode:
-        said = " ".join(complaint.split())[-300:] or f"exit code {child.returncode}"
-        raise PlatformError(f"the kubeconfig's login program {name} failed ({said}): log in to your cloud again")
+        message = " ".join(complaint.split())[-300:] or f"exit code {child.returncode}"
+        raise PlatformError(f"the kubeconfig's login program {name} failed ({message}): log in to your cloud again")
     try:
         status = dict(json.loads(printed)["status"])
     except (ValueError, KeyError, TypeError):
@@ -156,8 +158,8 @@ def _output(child: subprocess.Popen[bytes]) -> tuple[bytes, str]:
                 printed, complaint = child.communicate(timeout=QUIET_S)
                 return printed, (complaint or b"").decode(errors="replace")
             except subprocess.TimeoutExpired as waiting:
-                said = waiting.stderr or b""
-                print(said[shown:].decode(errors="replace"), end="", file=sys.stderr, flush=True)
-                shown = len(said)
+                so_far = waiting.stderr or b""
+                print(so_far[shown:].decode(errors="replace"), end="", file=sys.stderr, flush=True)
+                shown = len(so_far)
     finally:
         child.kill()

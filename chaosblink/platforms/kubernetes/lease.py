@@ -26,7 +26,10 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Conflict, Json,
 from chaosblink.system.state import write_private
 
 HELD_S, RENEWED_EVERY_S, WATCHED_EVERY_S = 30, 4.0, 1.0
-"""The duration is long enough for one renewal that times out and a second one."""
+"""The lease's duration, and the seconds between two renewals and between two looks at another run's lease.
+
+The duration is long enough for one renewal that times out and a second one.
+"""
 LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{names.NAMESPACE}/leases/{names.LEASE}"
 
 
@@ -39,7 +42,7 @@ def held(api: Api, name: str, token: Path) -> Iterator[None]:
     """
     lease, over = Lease(api, name), threading.Event()
     lease.take()
-    renewing = threading.Thread(target=_keep, args=(lease, over), daemon=True)
+    renewing = threading.Thread(target=_keep_renewing, args=(lease, over), daemon=True)
     renewing.start()
     try:
         publish_token(api, token)
@@ -55,7 +58,7 @@ def held(api: Api, name: str, token: Path) -> Iterator[None]:
             print(f"the lease could not be released and expires in {HELD_S} s: {error}", file=sys.stderr)
 
 
-def _keep(lease: Lease, over: threading.Event) -> None:
+def _keep_renewing(lease: Lease, over: threading.Event) -> None:
     while not over.wait(RENEWED_EVERY_S):
         try:
             if lease.renew() or over.is_set():
@@ -108,12 +111,12 @@ class Lease:
     def _read(self) -> str:
         """Return the holder; empty if there is none."""
         try:
-            found = self._api.ask(f"get lease {names.LEASE}", LEASE)
+            answer = self._api.ask(f"get lease {names.LEASE}", LEASE)
         except Missing:
             raise PlatformError(
                 f"cluster {self._api.cluster} has no lease {names.LEASE}: {names.allow_command(self._api.cluster)}"
             ) from None
-        return self._holder(found)
+        return self._holder(answer)
 
     def _write(self, holder: str) -> None:
         """Write the holder; Conflict if the lease has changed since it was last read."""
@@ -163,17 +166,17 @@ def _machine(identity: str) -> str:
     return identity.partition("_")[0]
 
 
-def publish_token(api: Api, place: Path) -> None:
-    """Generate a new token for this run, store it in `place` (mode 0600) and send its digest to the agents."""
+def publish_token(api: Api, token_file: Path) -> None:
+    """Generate a new token for this run, store it in `token_file` (mode 0600) and send its digest to the agents."""
     token = secrets.token_urlsafe(32)
-    write_private(place, token.encode())
-    _tell(api, digest(token))
+    write_private(token_file, token.encode())
+    _publish_digest(api, digest(token))
 
 
-def withdraw_token(api: Api, place: Path) -> None:
+def withdraw_token(api: Api, token_file: Path) -> None:
     """Delete the token and make the agents reject it."""
-    place.unlink(missing_ok=True)
-    _tell(api, "")
+    token_file.unlink(missing_ok=True)
+    _publish_digest(api, "")
 
 
 def token_digest(api: Api) -> str:
@@ -184,7 +187,7 @@ def token_digest(api: Api) -> str:
         return ""
 
 
-def _tell(api: Api, text: str) -> None:
+def _publish_digest(api: Api, text: str) -> None:
     body = {"data": {"digest": base64.b64encode(text.encode()).decode()}}
     path = f"{CORE}/namespaces/{names.NAMESPACE}/secrets/{names.TOKEN}"
     api.ask(f"update secret {names.TOKEN}", path, "PATCH", body)

@@ -10,6 +10,7 @@ from chaosblink.platforms.kubernetes.api import Api, Away, Json
 from chaosblink.platforms.kubernetes.names import COMPONENT
 
 FRESH_S = 0.5
+"""Seconds for which a list of pods is reused."""
 AWAY_S = 1.0
 """Additional time in seconds to use the last answer before retrying an unavailable API."""
 
@@ -33,7 +34,7 @@ class Member:
     def container(self) -> Json | None:
         """Status of the server's container; None if there is none yet."""
         statuses = ((self.pod or {}).get("status") or {}).get("containerStatuses") or []
-        return next((box for box in statuses if box["name"] == self.box), None)
+        return next((each for each in statuses if each["name"] == self.box), None)
 
 
 class Listing:
@@ -49,14 +50,14 @@ class Listing:
         if time.monotonic() - at < FRESH_S:
             return known
         try:
-            found = self._read()
+            fresh = self._read()
         except Away:
             if not known:
                 raise
             # each timeout takes seconds, and callers must not wait for one every time
             self._members = (time.monotonic() + AWAY_S, known)
             return known
-        known = sorted(found, key=lambda member: member.instance.name)
+        known = sorted(fresh, key=lambda member: member.instance.name)
         self._members = (time.monotonic(), known)
         return known
 
@@ -101,16 +102,18 @@ def why_not_ready(pod: Json) -> str:
 
 
 def _why(status: Json) -> str:
-    boxes = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
-    for box in boxes:
-        waiting, ended = box["state"].get("waiting", {}), box["state"].get("terminated", {})
+    containers = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
+    for container in containers:
+        waiting, ended = container["state"].get("waiting", {}), container["state"].get("terminated", {})
         if waiting.get("reason") not in (None, "PodInitializing", "ContainerCreating"):
-            said = f": {waiting['message']}" if waiting.get("message") else ""
-            return f"{box['name']} {waiting['reason']} after {box['restartCount']} restarts{said}"
+            message = f": {waiting['message']}" if waiting.get("message") else ""
+            return f"{container['name']} {waiting['reason']} after {container['restartCount']} restarts{message}"
         if ended.get("exitCode"):
-            return f"{box['name']} ended with exit code {ended['exitCode']}"
+            return f"{container['name']} ended with exit code {ended['exitCode']}"
     for condition in status.get("conditions", []):
         if condition["type"] == "PodScheduled" and condition["status"] != "True":
             return f"not on a node: {condition.get('message', '')}"
-    running = [box["name"] for box in boxes if "running" in box["state"] and not box["ready"]]
+    running = [
+        container["name"] for container in containers if "running" in container["state"] and not container["ready"]
+    ]
     return f"{', '.join(running)} runs and is not ready" if running else str(status.get("phase"))

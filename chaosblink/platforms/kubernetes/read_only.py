@@ -1,4 +1,8 @@
-"""The pods of a platform file for a command that only reads: from this machine, without agents, a Job or a label."""
+"""The pods of a platform file for a command that only reads: from this machine, without agents, a Job or a label.
+
+Each pod is reached through a tunnel, a port on this machine that leads through the cluster's API. `parts` are the
+entries of the platform file, the user's description of their pods.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from chaosblink.platforms.kubernetes.forwarding import IDLE_S, LOOPBACK, Tunnel
 
 
 class _Forwarded(FileTarget):
-    """Each pod has a port on this machine."""
+    """A target whose instances have the addresses of their tunnels."""
 
     kind = "forwarded"
 

@@ -1,4 +1,8 @@
-"""The Target interface for a platform in a cluster."""
+"""The base class of the targets whose servers are pods.
+
+A target is the running platform under test. An agent is our privileged pod on each node, which injects faults when a
+run asks for them over HTTPS. Only the run that holds the cluster's lease has a token that the agents accept.
+"""
 
 from __future__ import annotations
 
@@ -47,12 +51,12 @@ class KubernetesTarget(Target):
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the lifetime of the server's container from the kubelet's last report, which may be 1 s old."""
         member = self.member(instance)
-        box = member.container
-        running = (box or {}).get("state", {}).get("running")
-        if member.pod is None or box is None or not running:
+        container = member.container
+        running = (container or {}).get("state", {}).get("running")
+        if member.pod is None or container is None or not running:
             return None
         started = datetime.datetime.fromisoformat(running["startedAt"]).timestamp()
-        return Lifetime(0, started, f"{member.pod['metadata']['uid']}/{box['containerID'].rsplit('/', 1)[-1]}")
+        return Lifetime(0, started, f"{member.pod['metadata']['uid']}/{container['containerID'].rsplit('/', 1)[-1]}")
 
     def output_of(self, instance: Instance, command: list[str], typed: bytes = b"", within: float = 20.0) -> str:
         """Run a short command in the server's container and return its output; PlatformError if it fails.
@@ -67,12 +71,12 @@ class KubernetesTarget(Target):
     def _pod_log(self, instance: Instance, after: float, **options: Any) -> str:
         """Return the logs of the previous and the current container since `after`."""
         member = self.member(instance)
-        if (box := member.container) is None:
+        if (container := member.container) is None:
             return ""
         if after:
             options["sinceSeconds"] = max(1, math.ceil(time.time() - after))
         where, lines = (member.namespace, instance.name, member.box), list[str]()
-        if box.get("restartCount") and "terminated" in box["lastState"]:
+        if container.get("restartCount") and "terminated" in container["lastState"]:
             try:
                 lines += self.api.lines(*where, **options, previous="true")
             except PlatformError as error:  # the kubelet may have removed that container
@@ -101,6 +105,7 @@ class KubernetesTarget(Target):
         return self._agents[node]
 
     def agent_addresses(self) -> dict[str, str]:
+        """Return the address of each ready agent, by node."""
         pods = self.api.pods(names.NAMESPACE, names.AGENT_LABEL)
         return {pod["spec"]["nodeName"]: pod["status"]["hostIP"] for pod in pods if ready(pod)}
 
@@ -110,11 +115,11 @@ class KubernetesTarget(Target):
             lease.publish_token(self.api, self._token)
         if names.in_pod():
             return Credentials(names.mounted("agent", "tls.key").parent, self._token)
-        place = self.state / "agent"
-        place.mkdir(mode=0o700, exist_ok=True)
+        folder = self.state / "agent"
+        folder.mkdir(mode=0o700, exist_ok=True)
         for name, content in self.api.secret(names.NAMESPACE, names.RUN_TLS).items():
-            write_private(place / name, content)
-        return Credentials(place, self._token)
+            write_private(folder / name, content)
+        return Credentials(folder, self._token)
 
     def pod_reference(self, instance: Instance) -> dict[str, str]:
         """Return an instance's pod and container, for agents; PlatformError while there is no pod."""
@@ -132,6 +137,7 @@ class KubernetesTarget(Target):
         return Member(instance, "", None, {}, "")
 
     def version(self) -> str:
+        """Return the cluster's version of Kubernetes."""
         return str(self.api.ask("get its version", "/version")["gitVersion"])
 
     @property
@@ -140,7 +146,9 @@ class KubernetesTarget(Target):
 
 
 _opened: dict[str, KubernetesTarget] = {}
+"""The last target that was opened, by name."""
 _clients: dict[str, tuple[float, Api]] = {}
+"""By the cluster's UID: when its client was made, and that client."""
 _SHARED_S = 5.0
 """Seconds for which a run's probes share a client. Each opens the platform anew, also while the cluster fails over."""
 

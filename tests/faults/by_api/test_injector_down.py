@@ -63,7 +63,7 @@ def test_if_the_injector_stays_the_fault_fails_and_deletes_no_pod(
 def test_without_an_attempt_to_create_a_pod_nothing_was_refused(
     identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("blinkchamber.faults.injector_down.TRIED_S", 0.5)
+    monkeypatch.setattr("blinkchamber.faults.injector_down.REPLACEMENT_S", 0.5)
     identity.controls = False
     with pytest.raises(FaultError, match=r"another pod is refused or made: not within.*undone, nothing is left"):
         inject(target, "injector-down", "identity/any", seed=1)
@@ -73,7 +73,7 @@ def test_without_an_attempt_to_create_a_pod_nothing_was_refused(
 def test_pods_refused_for_another_reason_prove_nothing(
     identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("blinkchamber.faults.injector_down.TRIED_S", 0.5)
+    monkeypatch.setattr("blinkchamber.faults.injector_down.REPLACEMENT_S", 0.5)
     identity.refusal = lambda: "exceeded quota"
     with pytest.raises(FaultError, match="another pod is refused or made: not within"):
         inject(target, "injector-down", "identity/any", seed=1)

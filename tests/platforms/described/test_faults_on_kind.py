@@ -52,7 +52,7 @@ def target(tmp_path: Path) -> Iterator[DescribedTarget]:
 @pytest.fixture(autouse=True)
 def kubeconfig(mine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kubernetes.config.kube_config.KUBE_CONFIG_DEFAULT_LOCATION", str(mine / "kubeconfig"))
-    monkeypatch.setattr("chaosblink.platforms.kubernetes.agent_client._kept", {})
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.agent_client._heartbeats", {})
 
 
 @pytest.fixture

@@ -94,7 +94,7 @@ def test_only_these_entries_get_and_need_the_right_to_start_commands(shop, tmp_p
         return "pods/exec" in str(objects)
 
     shop.api.objects[HERE] = {"metadata": {"labels": {names.LABEL: names.ALLOWED}}}
-    assert guard(described_rights._entered(parts)) == bool(more)
+    assert guard(described_rights._namespaces_with_exec(parts)) == bool(more)
     if more:
         with pytest.raises(PlatformError, match="does not allow chaos for this file"):
             guard([])

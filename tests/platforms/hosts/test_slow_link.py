@@ -127,7 +127,7 @@ def test_a_pod_is_late_except_for_its_node(machines, container, tmp_path, monkey
         return subprocess.run(words, input=typed, capture_output=True, text=True, check=False)
 
     monkeypatch.setattr(partition, "_inside", inside)
-    pods = node.Node("worker", tmp_path, SimpleNamespace(anyone=lambda _: 0), partition.Partition())
+    pods = node.Node("worker", tmp_path, SimpleNamespace(any_process=lambda _: 0), partition.Partition())
     pods.know(node.Pod(name="box", uid="", component="redis", namespace=""))
     fault, victims = Delay(pods, MS), [Victim("box", 0, 0, {})]
     pings = [*machines.inside("r2"), "redis-cli", "-h", container, "ping"]

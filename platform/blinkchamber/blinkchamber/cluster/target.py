@@ -1,4 +1,9 @@
-"""The `Target` of the release in a cluster."""
+"""The `Target` of BlinkChamber's Helm release in a Kubernetes cluster.
+
+It is used on the user's machine, where values and secrets come from the API, and in the run's pod (`in_pod`), where
+they are mounted files. The edge is the HAProxy in front of all servers. On kind, a node driver on the cluster's host
+makes the faults of whole nodes.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +31,7 @@ from chaosblink.system import limits, text_files
 from chaosblink.system.state import state_root, write_private
 
 ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
+"""The edge's port for each service."""
 
 
 def state_of(cluster: str) -> Path:
@@ -48,17 +54,17 @@ _writing = threading.Lock()
 
 
 @lru_cache(maxsize=1)
-def _keep_shared_files(api: Api, state: Path) -> None:
+def _copy_edge_configuration(api: Api, state: Path) -> None:
     """Store a copy of the edge's configuration where the edge's component reads it."""
-    found = api.ask("list configmaps in namespace ingress", f"{CORE}/namespaces/ingress/configmaps")["items"]
-    texts = [one["data"]["haproxy.cfg"] for one in found if "haproxy.cfg" in (one.get("data") or {})]
+    config_maps = api.ask("list configmaps in namespace ingress", f"{CORE}/namespaces/ingress/configmaps")["items"]
+    texts = [one["data"]["haproxy.cfg"] for one in config_maps if "haproxy.cfg" in (one.get("data") or {})]
     if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
-        place = state / "files" / "edge" / "haproxy.cfg"
-        place.parent.mkdir(parents=True, exist_ok=True)
-        text_files.write_text(place, texts[0])
+        file = state / "files" / "edge" / "haproxy.cfg"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        text_files.write_text(file, texts[0])
 
 
-def _keep(path: Path, content: bytes) -> None:
+def _write_if_changed(path: Path, content: bytes) -> None:
     """Write a private file only if it has changed, because threads that query servers read it at the same time."""
     with _writing:
         if not path.exists() or path.read_bytes() != content:
@@ -72,7 +78,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         state = names.KEPT / "state" if in_pod() else state_of(api.cluster)
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         super().__init__(api, name, options, state, ReleaseListing(api))
-        _keep_shared_files(api, state)
+        _copy_edge_configuration(api, state)
         if in_pod():
             os.environ[BY_ADDRESS] = "yes"
             os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
@@ -104,7 +110,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         if in_pod():
             return names.mounted("ca", "ca.crt")
         path = self.state / "ca.crt"
-        _keep(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
+        _write_if_changed(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
         return path
 
     @property
@@ -120,27 +126,29 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def secret(self, name: str) -> str:
         """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
         if in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
-            found = self.api.secret(*chart_names.VAULT_INIT).get(name) or self.every_secret().get(name, b"")
-            return found.decode().strip() or self._lacks(name)
+            content = self.api.secret(*chart_names.VAULT_INIT).get(name) or self.every_secret().get(name, b"")
+            return content.decode().strip() or self._raise_no_secret(name)
         return self.secret_file(name).read_text().strip()
 
     def secret_file(self, name: str) -> Path:
         if in_pod():
             return names.mounted("secrets", name)
-        held = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
-        if name not in held:
-            self._lacks(name)
+        secrets = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
+        if name not in secrets:
+            self._raise_no_secret(name)
         path = self.state / "secrets" / name
         path.parent.mkdir(mode=0o700, exist_ok=True)
-        _keep(path, held[name])
+        _write_if_changed(path, secrets[name])
         return path
 
     def every_secret(self) -> dict[str, bytes]:
         """Return all the platform's secrets by file name; PlatformError without read access to every namespace."""
-        found: dict[str, bytes] = {}
+        secrets: dict[str, bytes] = {}
         for namespace in namespaces(self.api):
-            found |= self.api.secret(namespace, chart_names.SECRETS)
-        return found | self.api.secret(names.NAMESPACE, chart_names.SECRETS) | self.api.secret(*chart_names.VAULT_INIT)
+            secrets |= self.api.secret(namespace, chart_names.SECRETS)
+        return (
+            secrets | self.api.secret(names.NAMESPACE, chart_names.SECRETS) | self.api.secret(*chart_names.VAULT_INIT)
+        )
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""
@@ -178,10 +186,11 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         path = f"{CORE}/namespaces/{namespace}/serviceaccounts/{account}/token"
         return str(self.api.ask(what, path, "POST", body)["status"]["token"])
 
-    def _lacks(self, name: str) -> NoReturn:
+    def _raise_no_secret(self, name: str) -> NoReturn:
         raise PlatformError(f"the platform has no secret {name!r} (Secret {chart_names.SECRETS})")
 
     @cached_property
     def _edge(self) -> str:
+        """The cluster IP of the edge's Service."""
         service = self.api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
         return str(service["spec"]["clusterIP"])

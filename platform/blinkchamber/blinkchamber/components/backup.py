@@ -27,12 +27,12 @@ class Backup(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
-        """Which of the installed versions runs, and which Vault it restores."""
+        """Tell the start script which of the installed versions runs, and which Vault it restores."""
         return {"PG_BIN": pg_bin(), **Vault.variables(layout, instance)}
 
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
-        """active; empty if it was promoted, because it then no longer follows."""
+        """Return the role `active`; empty if it was promoted, because it then no longer follows."""
         return Answer("active" if reply[0]["standby"] else "")
 
     def version(self) -> str:

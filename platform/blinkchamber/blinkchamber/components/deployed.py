@@ -1,4 +1,9 @@
-"""What a component needs beyond `Server` because our chart deploys it."""
+"""`Deployed`, the base class of BlinkChamber's components: a `Server` that our Helm chart deploys.
+
+A local platform runs the chart's start scripts as plain processes. For that, a component declares its groups of
+instances, its secrets and the variables of its script. The values are those of the chart, and the edge is the HAProxy
+in front of all servers.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +84,7 @@ class _Account(Service):
 
 
 class Deployed(Server):
-    """A component of the chart. Without `settings` or `secrets`, its question names the secret that it needs."""
+    """A component of the chart. If it has no `settings` or `secrets`, its question names the secret that it needs."""
 
     name = ""
     groups: tuple[Group, ...] = ()
@@ -103,7 +108,7 @@ class Deployed(Server):
         return {}
 
     def services(self) -> Services:
-        """Return only its own part of the description."""
+        """Return only this component's own service, with its account."""
         account = _Account(settings=dict(self.settings), files=dict(self.secrets), target=self.target)
         return {self.name: account} if self.settings or self.secrets else {}
 
@@ -111,10 +116,10 @@ class Deployed(Server):
         """Role by name of the instance."""
         return {instance.name: self.role(instance) for instance in self.instances()}
 
-    def amiss(self, roles: dict[str, str]) -> str:
+    def why_not_redundant(self, roles: dict[str, str]) -> str:
         """Return why the component is not redundant with these roles; empty if it is."""
-        faults = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
+        problems = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
         leaders = [name for name, role in roles.items() if role == self.leading]
         if self.leading and len(leaders) != 1:
-            faults.append(f"{self.leading}: {', '.join(leaders) or 'none'}")
-        return "; ".join(faults)
+            problems.append(f"{self.leading}: {', '.join(leaders) or 'none'}")
+        return "; ".join(problems)

@@ -31,7 +31,7 @@ class Edge(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
-        """Its backends."""
+        """Return the start script's variables: its backends."""
         return {
             **{name.upper(): layout.listed(name) for name in ("identity", "pgpool", "vault", "videoapp")},
             "SENTINELS": layout.listed("sentinel"),
@@ -51,12 +51,12 @@ class Edge(Deployed):
         from chaosblink.components import https  # httpx is slow to import
 
         try:
-            with https.plain(instance.address, METRICS_PORT) as asked:
-                metrics = asked.get("/metrics").text
+            with https.plain(instance.address, METRICS_PORT) as client:
+                metrics = client.get("/metrics").text
         except httpx.HTTPError:
             return ""
-        found = re.search(r'haproxy_process_build_info\{version="([^"]+)"', metrics)
-        return found[1] if found else ""
+        match = re.search(r'haproxy_process_build_info\{version="([^"]+)"', metrics)
+        return match[1] if match else ""
 
 
 NEVER_MS = 3_600_000.0
@@ -85,13 +85,13 @@ def _checks(target: Target) -> dict[str, float]:
     """
     if str(target.settings["edge"]["env"].get("EDGE_HEALTH_CHECKS", "true")) == "false":
         return {}
-    place = target.state / "files" / "edge" / "haproxy.cfg"
+    file = target.state / "files" / "edge" / "haproxy.cfg"
     try:
-        words = re.search(r"^\s*default-server (.*)$", place.read_text(), re.MULTILINE)
+        line = re.search(r"^\s*default-server (.*)$", file.read_text(), re.MULTILINE)
     except OSError as error:
         raise PlatformError(f"the edge's configuration cannot be read: {error}") from None
-    found = re.findall(r"(inter|fastinter|downinter|fall|rise) (\d+)(ms|s)?", words[1] if words else "")
-    checks = {name: float(number) * (1000 if unit == "s" else 1) for name, number, unit in found}
+    settings = re.findall(r"(inter|fastinter|downinter|fall|rise) (\d+)(ms|s)?", line[1] if line else "")
+    checks = {name: float(number) * (1000 if unit == "s" else 1) for name, number, unit in settings}
     if missing := {"inter", "fastinter", "downinter", "fall", "rise"} - set(checks):
         raise PlatformError(f"the edge's default-server line does not set {', '.join(sorted(missing))}")
     return checks

@@ -1,4 +1,7 @@
-"""The event relay, with one active instance and standbys, and the consumer that empties its lists."""
+"""The event relay, with one active instance and standbys, and the consumer that empties its lists.
+
+The relay copies identity events from PostgreSQL to lists in Redis. Only the instance that holds the lease is active.
+"""
 
 from __future__ import annotations
 
@@ -45,14 +48,14 @@ class Eventrelay(Deployed):
 
     @classmethod
     def variables(cls, _layout: LocalPlan, instance: Instance) -> dict[str, str]:
-        """Which of the two programs it runs."""
+        """Tell the start script which of the two programs it runs."""
         return {"PROGRAM": "consumer" if instance.name.startswith("eventconsumer") else "relay"}
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active, standby or consumer; waiting if PostgreSQL or Redis is unavailable."""
-        told = json.loads(reply.body)
-        return Answer(str(told["role"]), version=str(told.get("version", "")))
+        """Return the role `active`, standby or consumer; waiting if PostgreSQL or Redis is unavailable."""
+        status = json.loads(reply.body)
+        return Answer(str(status["role"]), version=str(status.get("version", "")))
 
     def healthy(self, instance: Instance) -> bool:
         """Whether it reports recent successful work."""
@@ -62,7 +65,7 @@ class Eventrelay(Deployed):
         """One relay is active, every other stands by, and every consumer works."""
         roles = self.roles()
         active = [name for name, role in roles.items() if role == "active"]
-        if (why := self.amiss(roles)) or len(active) != 1:
+        if (why := self.why_not_redundant(roles)) or len(active) != 1:
             return Redundancy(False, why or f"active: {', '.join(active) or 'none'}")
         consumers = sum(role == CONSUMER for role in roles.values())
         others = len(roles) - consumers - 1
@@ -74,13 +77,15 @@ class Eventrelay(Deployed):
         A standby takes over at its first check after the lease expired. A consumer restarts under its old name and
         continues at once. The event then waits for its batch, for the relay's next poll and for the consumer's.
         """
-        told = {instance.name: self.status(instance).get("settings") for instance in self.instances()}
-        silent = [name for name, settings in told.items() if not settings]
-        if silent or not told:
-            who = ", ".join(silent) or "no event relay"
-            raise PlatformError(f"{who} did not report its settings: the bound is unknown")
+        settings_by_name = {instance.name: self.status(instance).get("settings") for instance in self.instances()}
+        silent = [name for name, settings in settings_by_name.items() if not settings]
+        if silent or not settings_by_name:
+            culprits = ", ".join(silent) or "no event relay"
+            raise PlatformError(f"{culprits} did not report its settings: the bound is unknown")
         names = ("lease_ms", "ask_ms", "poll_ms", "batch_ms")
-        live = {name: max(float(settings[name]) for settings in told.values() if settings) for name in names}
+        live = {
+            name: max(float(settings[name]) for settings in settings_by_name.values() if settings) for name in names
+        }
         away = max(live["lease_ms"] + live["ask_ms"], RESTART_MS)
         return Bound(
             away + live["batch_ms"] + 2 * live["poll_ms"] + DELIVERY_MS,
@@ -93,7 +98,7 @@ class Eventrelay(Deployed):
         """Return its status; empty if it does not answer."""
         reply = self.reply(instance)
         try:
-            told: dict[str, Any] = json.loads(reply.body) if reply and reply.status == 200 else {}
-            return told
+            status: dict[str, Any] = json.loads(reply.body) if reply and reply.status == 200 else {}
+            return status
         except ValueError:
             return {}

@@ -1,4 +1,8 @@
-"""ZITADEL or its stand-in as the chart runs it, behind the edge."""
+"""ZITADEL or its stand-in as the chart runs it, behind the edge.
+
+Identity is the login service, and the edge is the HAProxy in front of it. The stand-in is our own small program with
+ZITADEL's API.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ class Identity(server.Identity, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Its public host name, the product if it is not the stand-in, and the program of its secrets agent."""
+        """Tell the start script the public host name, the product and the program of the secrets agent."""
         product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
         return {"EXTERNAL_URL": f"https://{HOST}", "BAO": "vault" if is_hashicorp(layout.values) else "bao"} | product
 
@@ -53,21 +57,21 @@ class Identity(server.Identity, Deployed):
             plain = https.plain(instance.address, instance.port)
             plain.headers["Host"] = HOST  # ZITADEL finds its instance by it
             return plain
-        place = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
-        return https.client(self.target, *place, host=HOST)
+        address = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
+        return https.client(self.target, *address, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
         """Read from its metrics. The stand-in must never be mistaken for it."""
         try:
-            with self.client(instance) as asked:
-                metrics = asked.get("/debug/metrics").raise_for_status().text
+            with self.client(instance) as client:
+                metrics = client.get("/debug/metrics").raise_for_status().text
         except httpx.HTTPError:
             return ""
         cost = re.search(r"^zitadel_standin_bcrypt_cost ([0-9.]+)", metrics, re.MULTILINE)
         if cost:
             return f"ZITADEL stand-in, bcrypt cost {float(cost[1]):g}"
-        told = re.search(r'^target_info\{.*\bservice_version="([\w.+:-]+)"', metrics, re.MULTILINE)
-        return f"ZITADEL {told[1]}" if told else "ZITADEL, version not told"
+        version = re.search(r'^target_info\{.*\bservice_version="([\w.+:-]+)"', metrics, re.MULTILINE)
+        return f"ZITADEL {version[1]}" if version else "ZITADEL, version not told"
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""

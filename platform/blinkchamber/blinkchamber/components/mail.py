@@ -25,7 +25,7 @@ class Mailfront(Deployed):
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active, when it serves the page."""
+        """Return the role `active`, when it serves the page."""
         return Answer("active" if reply.status == 200 else "")
 
 
@@ -36,12 +36,12 @@ class _BehindFronts(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """The networks that may report a client's address and the logged-in user."""
+        """Tell the start script the networks that may report a client's address and the logged-in user."""
         return {"MAIL_FRONTS": " ".join(front.address for front in layout.instances("mailfront"))}
 
     @classmethod
     def read(cls, reply: bytes, _instance: Instance, _known: Known) -> Answer:
-        """active, once it greets."""
+        """Return the role `active`, once it greets."""
         return Answer("active" if reply.startswith(cls.greeting) else "")
 
 
@@ -70,8 +70,8 @@ BEGIN_REQUEST, PARAMS, STDIN = 1, 4, 5
 """Types of FastCGI's records (specification, section 8)."""
 
 
-def _record(kind: int, content: bytes = b"") -> bytes:
-    return struct.pack(">BBHHBB", 1, kind, 1, len(content), 0, 0) + content
+def _record(record_type: int, content: bytes = b"") -> bytes:
+    return struct.pack(">BBHHBB", 1, record_type, 1, len(content), 0, 0) + content
 
 
 def _request(**parameters: str) -> bytes:
@@ -92,5 +92,5 @@ class Webmail(Deployed):
 
     @classmethod
     def read(cls, reply: bytes, _instance: Instance, _known: Known) -> Answer:
-        """active, when a worker answers; the first line is a header."""
+        """Return the role `active`, when a worker answers; the first line is a header."""
         return Answer("active" if b": " in reply else "")

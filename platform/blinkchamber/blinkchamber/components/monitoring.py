@@ -24,12 +24,12 @@ class Prometheus(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
-        """Where its exporters listen. Without a network namespace, it shares its loopback address with all servers."""
+        """Tell the start script where the exporters listen if all servers share one loopback interface."""
         return {} if layout.namespaces else {"EXPORTERS": instance.address}
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active, with the version."""
+        """Return the role `active`, with the version."""
         return Answer("active", version=json.loads(reply.body)["data"]["version"])
 
     def query(self, expression: str, instance: Instance | None = None, **window: float) -> list[dict[str, Any]]:
@@ -61,16 +61,16 @@ class Alertmanager(Deployed):
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active, with the version."""
+        """Return the role `active`, with the version."""
         return Answer("active", version=json.loads(reply.body)["versionInfo"]["version"])
 
     def redundant(self) -> Redundancy:
         """Every instance answers and knows every other."""
-        if not (found := super().redundant()).ok:
-            return found
+        if not (redundancy := super().redundant()).ok:
+            return redundancy
         known = {each.name: len(self.peers(each)) for each in self.instances()}
         alone = [f"{name} knows {number} of {len(known)}" for name, number in known.items() if number != len(known)]
-        return Redundancy(False, "; ".join(alone)) if alone else found
+        return Redundancy(False, "; ".join(alone)) if alone else redundancy
 
     def peers(self, instance: Instance) -> list[dict[str, Any]]:
         """Return the peers that an instance knows, including itself."""
@@ -105,5 +105,5 @@ class Canary(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Where the edge listens."""
+        """Tell the start script where the edge listens."""
         return {"EDGE_PORT": str(layout.edges[0].port)}

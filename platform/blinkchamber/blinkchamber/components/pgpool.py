@@ -1,4 +1,8 @@
-"""PgPool: every instance must answer and use the real primary."""
+"""PgPool: every instance must answer and use the real primary.
+
+Beside each PgPool runs its follower, our script that restarts PgPool when the primary changes. The edge is the HAProxy
+in front of all servers.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ class Pgpool(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Its backends, and the networks from which clients may log in."""
+        """Tell the start script its backends, and the networks from which clients may log in."""
         return {
             "BACKENDS": layout.listed("postgresql"),
             "ALLOWED_NETWORK": layout.network,
@@ -67,17 +71,17 @@ class Pgpool(Deployed):
     def redundant(self) -> Redundancy:
         """Every PgPool answers, knows every server, and uses the one that reports being the primary."""
         servers = self._postgresql.instances()
-        real = [server.name for server in servers if self._postgresql.role(server) == "primary"]
-        faults = []
+        primaries = [server.name for server in servers if self._postgresql.role(server) == "primary"]
+        problems = []
         for instance in self.instances():
             nodes = self.nodes(instance)
             if len(nodes) != len(servers):
-                faults.append(f"{instance.name} knows {len(nodes)} servers")
-            elif (used := [name_at(servers, host) for host in _primaries(nodes)]) != real:
-                faults.append(f"{instance.name} uses {used} as the primary instead of {real}")
-        if faults or len(real) != 1:
-            return Redundancy(False, "; ".join(faults) or f"primaries: {real}")
-        return Redundancy(True, f"{len(self.instances())} answer and follow {real[0]}")
+                problems.append(f"{instance.name} knows {len(nodes)} servers")
+            elif (used := [name_at(servers, host) for host in _primaries(nodes)]) != primaries:
+                problems.append(f"{instance.name} uses {used} as the primary instead of {primaries}")
+        if problems or len(primaries) != 1:
+            return Redundancy(False, "; ".join(problems) or f"primaries: {primaries}")
+        return Redundancy(True, f"{len(self.instances())} answer and follow {primaries[0]}")
 
     def hanging(self) -> list[str]:
         """Check each PgPool's follower by the time of its last query to the primary."""
@@ -91,8 +95,8 @@ class Pgpool(Deployed):
 
     def version_of(self, instance: Instance) -> str:
         """Read it from the log, because PgPool 4.3 returns a row for SHOW pool_version only to psql."""
-        found = re.findall(r"successfully started\. version (\S+)", self.target.log(instance))
-        return found[-1] if found else ""
+        versions = re.findall(r"successfully started\. version (\S+)", self.target.log(instance))
+        return versions[-1] if versions else ""
 
     def nodes(self, instance: Instance) -> list[dict[str, Any]]:
         """Return its backends as it sees them (`hostname`, `status`, `role`, ...); empty when it does not answer."""

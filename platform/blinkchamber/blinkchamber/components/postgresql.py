@@ -1,4 +1,8 @@
-"""PostgreSQL with repmgr and our guard: every standby streams through a slot and counts for synchronous commits."""
+"""PostgreSQL with repmgr and our guard: every standby streams through a slot and counts for synchronous commits.
+
+The guard is our script beside each server. It promotes a standby if repmgrd has given up its election. PgPool's
+follower is another script, which restarts PgPool when the primary changes.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,7 @@ HEARD = """
 SELECT application_name, count(*) FROM pg_stat_activity
 WHERE state_change > clock_timestamp() - make_interval(secs => %s) GROUP BY 1
 """
+"""Counts the sessions of each application that were active in the last seconds."""
 
 
 class Postgresql(server.Postgresql, Deployed):
@@ -64,7 +69,7 @@ class Postgresql(server.Postgresql, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """The networks from which clients may log in, and the installed version to run."""
+        """Tell the start script the networks from which clients may log in, and the installed version to run."""
         return {
             "ALLOWED_NETWORK": layout.network,
             "PG_BIN": pg_bin(),
@@ -81,8 +86,8 @@ class Postgresql(server.Postgresql, Deployed):
     def silent(self, instance: Instance, expected: dict[str, int]) -> list[str]:
         """Return a line for each name that has fewer recently active sessions on a server than expected."""
         try:
-            with self.administrator(instance) as asked:
-                heard = dict(asked.execute(HEARD, (SILENT_S,)).fetchall())
+            with self.administrator(instance) as connection:
+                heard = dict(connection.execute(HEARD, (SILENT_S,)).fetchall())
         except psycopg.Error:
             return []  # a server that does not answer is reported separately
         silent = [name for name, number in expected.items() if heard.get(name, 0) < number]
@@ -107,8 +112,8 @@ class Postgresql(server.Postgresql, Deployed):
 def pg_bin() -> str:
     """Return the directory of the newest installed PostgreSQL that has repmgr; empty when there is none."""
     servers = Path("/usr/lib/postgresql")
-    found = sorted((p.parent for p in servers.glob("*/bin/repmgr")), key=lambda p: float(p.parent.name))
-    if found:
-        return str(found[-1])
+    folders = sorted((p.parent for p in servers.glob("*/bin/repmgr")), key=lambda p: float(p.parent.name))
+    if folders:
+        return str(folders[-1])
     beside_path = shutil.which("repmgr")
     return str(Path(beside_path).parent) if beside_path else ""

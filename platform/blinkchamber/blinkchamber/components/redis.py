@@ -1,4 +1,8 @@
-"""Redis as the chart runs it: sets of one master and one replica, known to the Sentinels as `set-1`, `set-2`, ..."""
+"""Redis as the chart runs it: sets of one master and one replica, known to the Sentinels as `set-1`, `set-2`, ...
+
+A master takes writes only while it has a lease, which a majority of the Sentinels grants. The edge is the HAProxy in
+front of all servers.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ class Redis(server.Redis, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
-        """Its set and the Sentinels."""
+        """Tell the start script its set and the Sentinels."""
         return {
             "SET": str(instance.ordinal + 1),
             "PEERS": " ".join(f"{i.name}={i.address}" for i in layout.redis_set(instance.ordinal + 1)),
@@ -51,17 +55,17 @@ class Redis(server.Redis, Deployed):
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
         """Each replica must also accept a promotion, which it refuses until it has the writes that it missed."""
-        found = super().replication(led)
-        if found.troubles:
-            return found
+        findings = super().replication(led)
+        if findings.troubles:
+            return findings
         behind = [replica.name for replicas in led.values() for replica in replicas if not self.may_lead(replica)]
-        return Findings([f"{name} has yet to catch up and cannot take over" for name in behind], found.summary)
+        return Findings([f"{name} has yet to catch up and cannot take over" for name in behind], findings.summary)
 
     def may_lead(self, replica: Instance) -> bool:
         """Return whether a replica would accept the Sentinels' promotion."""
         try:
-            with self.client(replica) as asked:
-                return asked.execute_command("ACL", "DRYRUN", "default", "SLAVEOF", "NO", "ONE") in (True, "OK")
+            with self.client(replica) as client:
+                return client.execute_command("ACL", "DRYRUN", "default", "SLAVEOF", "NO", "ONE") in (True, "OK")
         except server.redis.RedisError:
             return False
 
@@ -78,6 +82,6 @@ class Sentinel(server.Sentinel, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """The initial master of each set."""
+        """Tell the start script the initial master of each set."""
         masters = [i for i in layout.instances("redis") if i.name.startswith("redis-master")]
         return {"MASTERS": " ".join(f"set-{i.ordinal + 1}={i.address}" for i in masters)}

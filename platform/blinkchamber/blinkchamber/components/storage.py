@@ -26,12 +26,12 @@ class Volume(Deployed):
 
     @classmethod
     def variables(cls, _layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """How often it pings the replicas, and when it drops one."""
+        """Tell the start script how often it pings the replicas, and when it drops one."""
         return {"PING_S": str(PING_S), "GIVEN_UP_S": str(GIVEN_UP_S)}
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active while it serves the volume, with any number of replicas."""
+        """Return the role `active` while it serves the volume, with any number of replicas."""
         return Answer("active" if reply.status == 200 else "waiting", version="the Longhorn stand-in")
 
     def states(self) -> dict[str, str]:
@@ -90,12 +90,12 @@ class Fileservice(Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """The controller of its volume; in a cluster it uses the cluster's storage."""
+        """Tell the start script the controller of its volume; in a cluster it uses the cluster's storage."""
         return {"VOLUME_SERVERS": layout.listed("volume")}
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active once it serves."""
+        """Return the role `active` once it serves."""
         return Answer("active" if reply.status == 401 else "")
 
     def bound(self) -> Bound:

@@ -1,4 +1,7 @@
-"""OpenBao or Vault as the chart runs it, behind the edge."""
+"""OpenBao or Vault as the chart runs it, behind the edge.
+
+The edge is the HAProxy in front of all servers. A bound is the longest outage that the live settings allow.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ class Vault(server.Vault, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Which product runs."""
+        """Tell the start script which product runs."""
         return {"VAULT_PRODUCT": "vault" if is_hashicorp(layout.values) else "openbao"}
 
     def healthy(self, instance: Instance) -> bool:
@@ -54,17 +57,17 @@ class Vault(server.Vault, Deployed):
 
         address, port = (instance.address, instance.port) if instance else self.target.endpoint(self.name)
         # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
-        opened = hvac.Client(
+        client = hvac.Client(
             f"https://{authority(address, port)}",
             token="",
             cert=(),
             verify=str(self.target.ca_file),
             timeout=PATIENCE_S,
         )
-        opened.session.trust_env = False
-        opened.session.headers["Host"] = HOST
-        opened.session.mount("https://", https.Named(HOST))
-        return opened
+        client.session.trust_env = False
+        client.session.headers["Host"] = HOST
+        client.session.mount("https://", https.Named(HOST))
+        return client
 
     def version(self) -> str:
         """With the product's name, unless another chart has installed it."""
@@ -101,11 +104,11 @@ def _raft_timeout(target: Target, name: str) -> float:
     a server starts with three times that and returns to it by itself after two heartbeat timeouts, or as soon as it is
     candidate or leader (OpenBao, physical/raft/raft.go, `initialTimeoutMultiplier`); it logs only the first.
     """
-    found = []
+    timeouts_ms = []
     for instance in target.instances("vault"):
         logged = re.findall(rf"creating Raft:.*?{name}:(\d+).*?LeaderLeaseTimeout:(\d+)", target.log(instance))
         if not logged:
             raise PlatformError(f"{instance.name} has not logged its Raft {name}: the outage bound is unknown")
         timeout, lease = (int(number) for number in logged[-1])
-        found.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
-    return max(found)
+        timeouts_ms.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
+    return max(timeouts_ms)

@@ -28,7 +28,7 @@ class Videoapp(Deployed):
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active, or waiting for its database."""
+        """Return the role `active`, or waiting for its database."""
         return Answer("active" if reply.status == 200 else "waiting")
 
     def client(self, instance: Instance | None = None) -> httpx.Client:

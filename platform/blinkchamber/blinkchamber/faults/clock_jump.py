@@ -1,4 +1,8 @@
-"""Clock jump: the wall clock of one server jumps, and jumps back when the fault is reverted."""
+"""Clock jump: the wall clock of one server jumps, and jumps back when the fault is reverted.
+
+It patches the vDSO of the server's processes, so it works only on a local platform. t0 is the moment from which the
+outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from chaosblink.system import processes
 from chaosblink.waiting import until
 
 WITHIN_S = 15.0
+"""Seconds for a clock to show the jump, or to be right again."""
 YEAR_S = 365 * 86400
 TOLERANCE_S = 2
 """Some servers tell their time in whole seconds, and an answer takes a moment."""
@@ -56,8 +61,8 @@ class ClockJump:
                 processes.send_to(processes.living(self._target.processes(instance)), signal.SIGCONT)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        found = {instance.name: self._shifted(instance) for instance in instances_of(self._target, victims)}
-        return [f"{name}: processes {pids} still have the wrong time" for name, pids in found.items() if pids]
+        shifted = {instance.name: self._shifted(instance) for instance in instances_of(self._target, victims)}
+        return [f"{name}: processes {pids} still have the wrong time" for name, pids in shifted.items() if pids]
 
     def _jumped(self, instance: Instance) -> float | None:
         """Return how far the server's clock is ahead, if that is the jump."""

@@ -1,4 +1,8 @@
-"""Delay: every packet that a server sends arrives later."""
+"""Delay on a local platform: every packet that a server sends arrives later.
+
+A sidecar, delay_line.py, holds the packets back in the server's network namespace, so the kernel needs no netem. t0 is
+the moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
 
 DEVICE = "delay"
+"""The name of the sidecar's TUN device."""
 
 
 class Delay:

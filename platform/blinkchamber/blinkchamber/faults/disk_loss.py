@@ -26,8 +26,9 @@ class DiskLoss(Kill):
         self._servers(victims).kill_newborn()  # children of a start script that was restarted and stopped meanwhile
         instances = instances_of(self._target, victims)
         lost = {instance.name: self._target.empty(instance) for instance in instances}
-        if bare := [name for name, files in lost.items() if not files]:
-            raise FaultError(f"disk-loss: {', '.join(bare)} had written nothing")
-        for instance in instances if self._starts_at_once else ():
-            self._target.start(instance)
+        if empty := [name for name, files in lost.items() if not files]:
+            raise FaultError(f"disk-loss: {', '.join(empty)} had written nothing")
+        if self._starts_at_once:
+            for instance in instances:
+                self._target.start(instance)
         return replace(effect, fault="disk-loss", proof=effect.proof | {"lost_files": lost})

@@ -1,22 +1,25 @@
-"""A full disk under one running server of a local platform."""
+"""The full-disk fault on a local platform: strace fails a server's writes with ENOSPC."""
 
 from __future__ import annotations
 
 from chaosblink.faults import storage
 from chaosblink.faults.disks import WRITES, NoSpace
-from chaosblink.faults.local_verbs import LocalVerbs
+from chaosblink.faults.local_verbs import FullDiskPlan, LocalVerbs
 from chaosblink.platforms import Instance
 
 
 class _InDataFolders(LocalVerbs):
-    def _plan_full_disk(self, instance: Instance) -> list[str]:
+    """Fails all writes to a server's data folder, unless its product has a script that knows better."""
+
+    def _plan_full_disk(self, instance: Instance) -> FullDiskPlan:
         if storage.of_product(instance.component):
             return super()._plan_full_disk(instance)
         data = self._target.state.resolve() / "instances" / instance.name / "data"
-        return [WRITES, "On a real full disk, overwrites still succeed, and new files fail too.", str(data)]
+        differs = "On a real full disk, overwrites still succeed, and new files fail too."
+        return FullDiskPlan(WRITES, differs, [str(data)])
 
 
 class FullDisk(NoSpace):
     """All local servers share one file system, so a server's data folder stands for its disk."""
 
-    place = _InDataFolders
+    verbs_class = _InDataFolders

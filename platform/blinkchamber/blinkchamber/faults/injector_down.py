@@ -1,4 +1,8 @@
-"""Injector down: the Vault Agent Injector's webhook is unavailable while an identity pod is deleted, until reverted."""
+"""Injector down: the Vault Agent Injector's webhook is unavailable while an identity pod is deleted, until reverted.
+
+Identity is the login service, whose pods get their secrets from that injector. t0 is the moment from which the outage
+is measured.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.waiting import until
 
-TRIED_S = 30.0
+REPLACEMENT_S = 30.0
 """The controller retries immediately, and its call to a missing webhook times out after 10 s (timeoutSeconds)."""
 NAMESPACE, SERVICE, WEBHOOK = "blinkchamber", "vault-agent-injector-svc", "vault.hashicorp.com"
 
@@ -36,48 +40,51 @@ class InjectorDown(scale.Rescaling):
     def inject(self, victims: list[Victim]) -> Effect:
         """Remove the injector, delete the pods, and return once a replacement was refused or created."""
         api, recorded = self._target.api, scale.recorded_of(victims)
-        before = self._identitys(victims)
-        self._take_away(recorded)
-        begun, seen = time.monotonic_ns(), Departures(self._target, victims)
+        before = self._pod_uids(victims)
+        self._scale_to_zero(recorded)
+        begun, departures = time.monotonic_ns(), Departures(self._target, victims)
         for victim in victims:
             delete(self._target, victim)
-        seen.until_gone()
-        tried = until(lambda: self._tried(victims, before), TRIED_S, "another pod is refused or made", every=0.2)
+        departures.until_gone()
+        replacements = until(
+            lambda: self._replacements(victims, before), REPLACEMENT_S, "another pod is refused or made", every=0.2
+        )
         if endpoints(api):
             raise FaultError("injector-down: the injector was back before a pod needed it")
         proof = {
-            **seen.proof(),
+            **departures.proof(),
             "begun_at": begun,
             "workload": recorded.name,
             "gone": list(recorded.pods.values()),
             "endpoints": 0,
-            **tried,
+            **replacements,
         }
-        return Effect("injector-down", victims, seen.t0, proof)
+        return Effect("injector-down", victims, departures.t0, proof)
 
-    def _take_away(self, recorded: scale.Recorded) -> None:
+    def _scale_to_zero(self, recorded: scale.Recorded) -> None:
+        """Scale the injector to zero, and wait until it has no pod and no endpoint."""
         api = self._target.api
         scale.scale(api, recorded.namespace, recorded.name, 0)
 
         def away() -> bool:
-            found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
-            return not scale.pods_of(api, found) and endpoints(api) == 0
+            deployment = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
+            return not scale.pods_of(api, deployment) and endpoints(api) == 0
 
         until(away, scale.SCALED_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
 
-    def _identitys(self, victims: list[Victim]) -> set[str]:
-        """Return the UIDs of the other pods before the fault; FaultError if pods are already being refused."""
-        found = self._deployment(victims)
-        if refusal(found):
-            raise FaultError(f"injector-down: pods are refused already: {refusal(found)}")
-        return {pod["metadata"]["uid"] for pod in scale.pods_of(self._target.api, found)}
+    def _pod_uids(self, victims: list[Victim]) -> set[str]:
+        """Return the UIDs of identity's pods before the fault; FaultError if pods are already being refused."""
+        deployment = self._deployment(victims)
+        if refusal(deployment):
+            raise FaultError(f"injector-down: pods are refused already: {refusal(deployment)}")
+        return {pod["metadata"]["uid"] for pod in scale.pods_of(self._target.api, deployment)}
 
-    def _tried(self, victims: list[Victim], before: set[str]) -> dict[str, Any]:
+    def _replacements(self, victims: list[Victim], before: set[str]) -> dict[str, Any]:
         """Return what happened to the victims' replacements; empty as long as nothing did."""
-        found = self._deployment(victims)
-        now = scale.pods_of(self._target.api, found)
+        deployment = self._deployment(victims)
+        now = scale.pods_of(self._target.api, deployment)
         made = [pod["metadata"]["name"] for pod in now if pod["metadata"]["uid"] not in before]
-        refused = refusal(found)
+        refused = refusal(deployment)
         return {"refused": refused, "made": made} if refused or made else {}
 
     def _deployment(self, victims: list[Victim]) -> Json:
@@ -96,7 +103,7 @@ def endpoints(api: Api) -> int:
 def refusal(deployment: Json) -> str:
     """Return why its pods cannot be created if the injector's webhook is the cause; else an empty string."""
     for condition in deployment.get("status", {}).get("conditions") or []:
-        said = " ".join(str(condition.get("message", "")).split())
-        if condition["type"] == "ReplicaFailure" and condition["status"] == "True" and WEBHOOK in said:
-            return said[:300]
+        message = " ".join(str(condition.get("message", "")).split())
+        if condition["type"] == "ReplicaFailure" and condition["status"] == "True" and WEBHOOK in message:
+            return message[:300]
     return ""

@@ -1,4 +1,8 @@
-"""The driver of a local platform, whose servers may have network namespaces and whose logs can be followed."""
+"""The driver that creates the faults of a local platform.
+
+Its servers are processes on this machine, each in its own network namespace if the machine allows that. A refusal is a
+line that says why a fault is impossible, or empty if it is possible.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Faults of whole nodes. The driver on a kind cluster's host is their agent."""
+"""Kills, freezes or cuts off a whole node of a kind cluster, seen from the run's side.
+
+The run is in a pod, so it sends these faults to the node driver on the cluster's host. That driver has the same
+interface as the agents that break single pods.
+"""
 
 from __future__ import annotations
 
@@ -33,13 +37,13 @@ class NodeFault(AgentFault):
         """
         from chaosblink.platforms.selectors import CONTROL_PLANE, resolve
 
-        meant = {"role": CONTROL_PLANE}
+        wanted = {"role": CONTROL_PLANE}
         if selector != CONTROL_PLANE:
             nodes = sorted({instance.node for instance in resolve(self._target, selector, seed)})
             if len(nodes) != 1 or not nodes[0]:
                 raise FaultError(f"{selector} is not on one node: {', '.join(nodes)}")
-            meant = {"name": nodes[0]}
-        (content,) = self._target.host().ask("lifetimes", {"pods": [meant]}).result
+            wanted = {"name": nodes[0]}
+        (content,) = self._target.host().ask("lifetimes", {"pods": [wanted]}).result
         node = journal.victim_of(content)
         carried = [instance.name for instance in self._target.instances() if instance.node == node.instance]
         return [replace(node, instance=name) for name in carried or [node.instance]]

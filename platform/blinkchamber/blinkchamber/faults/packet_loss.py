@@ -1,4 +1,8 @@
-"""Packet loss on the bridge of a local platform, where the sender cannot see that a packet was dropped."""
+"""Packet loss on the bridge of a local platform, where the sender cannot see that a packet was dropped.
+
+The engine's fault puts its rules into the server's own network namespace. These subclasses move them to the bridge that
+connects the namespaces, and keep everything else.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,8 @@ from chaosblink.platforms.hosts import rules
 
 
 class _BridgePort(LocalNetwork):
+    """One victim's port on the bridge."""
+
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:  # noqa: ARG002
         self._lose = partial(network.lose_packets, self._target.layout, self.instance, percent)
 
@@ -33,13 +39,15 @@ class _BridgePort(LocalNetwork):
 
 
 class _OnTheBridge(LocalVerbs):
-    network = _BridgePort
+    """The local verbs, with each victim's rules on the bridge."""
+
+    network_class = _BridgePort
 
 
 class PacketLoss(links.PacketLoss):
     """The engine's fault, with its rules on the bridge."""
 
-    place = _OnTheBridge
+    verbs_class = _OnTheBridge
 
     @staticmethod
     def lacks() -> str:

@@ -1,4 +1,8 @@
-"""Replace CA: give every running server a certificate of a new CA, then remove the old CA."""
+"""Replace CA: give every running server a certificate of a new CA, then remove the old CA.
+
+The victim is the server that renews certificates. It replaces the CA when it gets SIGUSR1, the signal that a switchover
+sends too, so that fault is reused to deliver it. t0 is the moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from chaosblink.waiting import until
 WITHIN_S, IN_CLUSTER_S = 90.0, 480.0
 """Three steps of 12 s each (100 s in a cluster), plus a margin for a busy machine."""
 ANSWERS_S = 2.0
+"""Seconds for one TLS handshake."""
 
 
 class ReplaceCa:
@@ -50,26 +55,31 @@ def replaced(target: Target, ask: Callable[[], Effect]) -> Effect:
     """Request a new CA and return the effect once it has replaced the old one everywhere."""
     before = _trusted(target)
     effect = ask()
-    asked = speaking_tls(target)
+    servers = speaking_tls(target)
 
     def done() -> bool:
         now = _trusted(target)
-        return not now & before and all(shows(target, *each) for each in asked)
+        return not now & before and all(shows(target, *each) for each in servers)
 
     within = WITHIN_S if target.kind == "local" else IN_CLUSTER_S
     until(done, within, "every server shows a certificate of a new CA", every=0.5)
-    shown = [instance.name for instance, _ in asked]
+    shown = [instance.name for instance, _ in servers]
     return dataclasses.replace(effect, fault="replace-ca", proof={**effect.proof, "shown_by": shown})
 
 
 def _trusted(target: Target) -> set[str]:
+    """Return the certificates in the platform's CA file."""
     return set(target.ca_file.read_text().split("-----END CERTIFICATE-----")) - {"", "\n"}
 
 
 def speaking_tls(target: Target) -> list[tuple[Instance, str]]:
     """Return every server that uses TLS from the first byte, with the name in its certificate."""
-    asked = {name: kind.question.host for name, kind in ALL.items() if isinstance(kind.question, Http)}
-    return [(instance, host) for name, host in asked.items() if host for instance in target.instances(name)]
+    hosts = {
+        name: server_class.question.host
+        for name, server_class in ALL.items()
+        if isinstance(server_class.question, Http)
+    }
+    return [(instance, host) for name, host in hosts.items() if host for instance in target.instances(name)]
 
 
 def shows(target: Target, instance: Instance, host: str) -> bool:

@@ -19,7 +19,9 @@ from chaosblink.waiting import until
 SCALED_S = 90.0
 """A pod has 30 s to terminate; a new one is scheduled, reads its secrets and passes its probe."""
 PLACE = "scaled"
+"""The key of `Recorded` in a victim's `place`, the dictionary that the journal keeps for the undo."""
 OVER = ("Succeeded", "Failed")
+"""The phases of a pod that has completed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +61,7 @@ class Scale(Rescaling):
         victims = super().victims(selector, seed)
         (kind, namespace, name), *others = workloads(victims)
         if kind != "Deployment" or others:
-            chosen = ", ".join(each[2] for each in workloads(victims))
+            chosen = ", ".join(each.name for each in workloads(victims))
             raise FaultError(f"scale: one Deployment at a time, not {chosen}")
         return record(self._target.api, namespace, name, victims)
 
@@ -83,8 +85,8 @@ class Scale(Rescaling):
 
     def _grown(self, recorded: Recorded) -> list[Json]:
         """Return the ready pods once they are the old ones plus one; an empty result before."""
-        found = changes.workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
-        now = serving(pods_of(self._target.api, found))
+        deployment = changes.workload(self._target.api, "Deployment", recorded.namespace, recorded.name)
+        now = serving(pods_of(self._target.api, deployment))
         uids = {pod["metadata"]["uid"] for pod in now}
         return now if uids > set(recorded.pods.values()) and len(now) == recorded.replicas + 1 else []
 
@@ -94,9 +96,9 @@ def record(api: Api, namespace: str, name: str, victims: list[Victim]) -> list[V
 
     FaultError if it is incomplete: something else is changing it, and reverting would restore a wrong number.
     """
-    found = changes.workload(api, "Deployment", namespace, name)
-    progress = workload(found)
-    pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in serving(pods_of(api, found))}
+    deployment = changes.workload(api, "Deployment", namespace, name)
+    progress = workload(deployment)
+    pods = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in serving(pods_of(api, deployment))}
     if not progress.whole or len(pods) != progress.wanted:
         raise FaultError(f"{name} has {len(pods)} of {progress.wanted} pods ready: another change is in progress")
     recorded = asdict(Recorded(namespace, name, progress.wanted, pods))
@@ -111,8 +113,8 @@ def recorded_of(victims: list[Victim]) -> Recorded:
 def pods_of(api: Api, deployment: Json) -> list[Json]:
     """Return the Deployment's pods, including terminating ones but not completed ones."""
     labels = deployment["spec"]["selector"]["matchLabels"].items()
-    found = api.pods(deployment["metadata"]["namespace"], ",".join(f"{key}={value}" for key, value in labels))
-    return [pod for pod in found if pod["status"].get("phase") not in OVER]
+    pods = api.pods(deployment["metadata"]["namespace"], ",".join(f"{key}={value}" for key, value in labels))
+    return [pod for pod in pods if pod["status"].get("phase") not in OVER]
 
 
 def serving(pods: list[Json]) -> list[Json]:
@@ -127,13 +129,13 @@ def ending(pod: Json) -> bool:
 
 def left(api: Api, recorded: Recorded) -> list[str]:
     """Return the differences from the record: desired number, ready pods, and pods that are still terminating."""
-    found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
-    wanted, pods = found["spec"].get("replicas", 1), pods_of(api, found)
+    deployment = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
+    wanted, pods = deployment["spec"].get("replicas", 1), pods_of(api, deployment)
     lines = [f"the old pod {pod['metadata']['name']} is still ending" for pod in pods if ending(pod)]
     if wanted != recorded.replicas:
         lines.append(f"{recorded.name} is set to {wanted} pods instead of {recorded.replicas}")
-    if (serve := len(serving(pods))) != recorded.replicas:
-        lines.append(f"{recorded.name} has {serve} pods ready, not {recorded.replicas}")
+    if (ready_pods := len(serving(pods))) != recorded.replicas:
+        lines.append(f"{recorded.name} has {ready_pods} pods ready, not {recorded.replicas}")
     return lines
 
 

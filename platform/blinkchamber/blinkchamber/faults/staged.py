@@ -1,4 +1,9 @@
-"""A staged fault on a local platform, which reacts within milliseconds to a line in a server's log."""
+"""Breaks a leader on a local platform, and reacts within milliseconds when its failover reaches a chosen stage.
+
+A stage, such as `detected` or `promoting`, shows as a line in a server's log. The reaction either ends the first fault
+or injects a second one; `Staging` says which. Electors are servers of another component that decide about the failover,
+such as Redis's Sentinels.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +36,7 @@ from chaosblink.recording import traits
 from chaosblink.waiting import Timeout, until
 
 POLL_S = 0.002
+"""Seconds between two reads of the logs."""
 LONGEST_LINE = 100
 """Characters of a line that are kept as evidence; the round's folder has the whole log."""
 CLOCK = re.compile(r"\d\d:\d\d:(\d\d\.\d{3})")
@@ -45,8 +51,10 @@ class Failover:
     def __init__(self, target: LocalTarget, old: Instance) -> None:
         self._target, self._old = target, old
         names = {"old": re.escape(old.name), "set": old.ordinal + 1}
-        signs = components.classes(target)[old.component].stages
-        self._signs = {stage: [re.compile(sign.format(**names)) for sign in lines] for stage, lines in signs.items()}
+        patterns = components.classes(target)[old.component].stages
+        self._patterns = {
+            stage: [re.compile(pattern.format(**names)) for pattern in lines] for stage, lines in patterns.items()
+        }
         self._matched: Counter[tuple[str, str]] = Counter()
         self._unfinished: dict[str, bytes] = {}
         self.seen: dict[str, Sighting] = {}
@@ -86,11 +94,12 @@ class Failover:
             yield from ((instance, line.decode(errors="replace")) for line in lines)
 
     def _read(self, instance: Instance, line: str) -> None:
-        for stage, signs in self._signs.items():
+        """Count a line towards each stage. A stage is reached when one server has logged all its patterns in order."""
+        for stage, patterns in self._patterns.items():
             key = stage, instance.name
-            if stage not in self.seen and self._may_log(stage, instance) and signs[self._matched[key]].search(line):
+            if stage not in self.seen and self._may_log(stage, instance) and patterns[self._matched[key]].search(line):
                 self._matched[key] += 1
-                if self._matched[key] == len(signs):
+                if self._matched[key] == len(patterns):
                     self.seen[stage] = Sighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
 
     def _may_log(self, stage: str, instance: Instance) -> bool:
@@ -112,7 +121,7 @@ def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) ->
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
         first = inject(target, staging.fault, staging.victim, ttl, **traits.at_a_stage(staging.fault))
         end = _ending(target, first, old) if staging.then == REVERT else None
-        with _precedence():
+        with _realtime_priority():
             if staging.stage == ELAPSED:
                 sighting = Sighting(ELAPSED, old, "the fault", first.t0)
             else:
@@ -155,13 +164,13 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
         yield entries
     finally:
         for entry in entries.values():
-            with journal.exclusive(place := journal.path(target, entry.id)):
-                if journal.load(place).status == "planned" and not driver.traces(target, entry):
-                    journal.update(place, status="reverted", why="it was not needed")
+            with journal.exclusive(entry_file := journal.path(target, entry.id)):
+                if journal.load(entry_file).status == "planned" and not driver.traces(target, entry):
+                    journal.update(entry_file, status="reverted", why="it was not needed")
 
 
 @contextlib.contextmanager
-def _precedence() -> Iterator[None]:
+def _realtime_priority() -> Iterator[None]:
     """Run this thread and its children before the servers, if allowed: a failover keeps every core busy."""
     before = os.sched_getscheduler(0), os.sched_getparam(0)
     with contextlib.suppress(PermissionError):

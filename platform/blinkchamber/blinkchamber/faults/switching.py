@@ -15,13 +15,13 @@ from chaosblink.platforms.holding import holding
 def leader_of(component: str) -> str:
     """Return the selector of a component's leader, or with `@2` of its second set's; PlatformError for others."""
     name, _, number = component.partition("@")
-    kind = components.KNOWN.get(name)
-    if kind is None or not kind.leading:
+    server_class = components.KNOWN.get(name)
+    if server_class is None or not server_class.leading:
         leading = ", ".join(name for name, each in components.KNOWN.items() if each.leading)
         raise PlatformError(f"{component!r} has no leader that could hand over; those that have one: {leading}")
-    if kind.has_sets and not number:
+    if server_class.has_sets and not number:
         raise PlatformError(f"{name} has a leader in each set: say which set hands over, as in {name}@1")
-    return f"{name}/{kind.leading}" + (f"@{number}" if number else "")
+    return f"{name}/{server_class.leading}" + (f"@{number}" if number else "")
 
 
 def switch_over(target: Target, selector: str) -> tuple[str, str, float]:

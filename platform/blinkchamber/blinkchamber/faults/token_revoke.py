@@ -1,4 +1,8 @@
-"""Token revoke: delete and recreate identity's service account, which invalidates the tokens of all its pods."""
+"""Token revoke: delete and recreate identity's service account, which invalidates the tokens of all its pods.
+
+Identity is the login service. Its pods log in to Vault with these tokens. t0 is the moment from which the outage is
+measured.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from chaosblink.platforms.kubernetes.api import APPLY, CORE, Api, Json, Missing
 from chaosblink.waiting import until
 
 NAMESPACE, PLACE = "identity", "account"
+"""Identity's namespace, and the key of the old account in a victim's `place`, which the journal keeps."""
 REFUSED_S = 30.0
 """The API server may keep accepting a token for 10 s after it has accepted it once."""
 RESTARTED_S = 100.0
@@ -41,30 +46,32 @@ class TokenRevoke(scale.Rescaling):
         noted = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
         if len(victims) != scale.recorded_of(noted).replicas:
             raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
-        found = account(api, NAMESPACE, chart_names.IDENTITY)
-        if found is None:
+        service_account = account(api, NAMESPACE, chart_names.IDENTITY)
+        if service_account is None:
             raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY}")
-        before = {"uid": found["metadata"]["uid"], "body": made_again(found)}
+        before = {"uid": service_account["metadata"]["uid"], "body": manifest_of(service_account)}
         return [replace(victim, place={**victim.place, PLACE: before}) for victim in noted]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
         api, before = self._target.api, victims[0].place[PLACE]
         tokens = {victim.instance: self._token(victim) for victim in victims}
-        if shut := [name for name, token in tokens.items() if not admits(self._target, token)]:
-            raise FaultError(f"token-revoke: Vault already refuses {', '.join(shut)}: there is nothing to revoke")
+        if refused_already := [name for name, token in tokens.items() if not admits(self._target, token)]:
+            raise FaultError(
+                f"token-revoke: Vault already refuses {', '.join(refused_already)}: there is nothing to revoke"
+            )
         apply_account(api, NAMESPACE, before["body"], rehearse=True)
         asked = time.monotonic_ns()
         delete_account(api, NAMESPACE, chart_names.IDENTITY, before["uid"])
         answered = time.monotonic_ns()
         apply_account(api, NAMESPACE, before["body"])
-        left = dict(tokens)
+        still_accepted = dict(tokens)
 
         def refused() -> bool:
-            for name in list(left):
-                if not admits(self._target, left[name]):
-                    del left[name]
-            return not left
+            for name in list(still_accepted):
+                if not admits(self._target, still_accepted[name]):
+                    del still_accepted[name]
+            return not still_accepted
 
         until(refused, REFUSED_S, "Vault refuses every revoked token", every=0.5)
         if gone := [victim.instance for victim in victims if state(self._target, victim) != "there"]:
@@ -99,12 +106,12 @@ class TokenRevoke(scale.Rescaling):
         if self._account_uid() == victims[0].place[PLACE]["uid"]:
             return []
         recorded = scale.recorded_of(victims)
-        found = {name: changes.pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
-        return [name for name, pod in found.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
+        pods = {name: changes.pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
+        return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
-        found = account(self._target.api, NAMESPACE, chart_names.IDENTITY)
-        return str(found["metadata"]["uid"]) if found else ""
+        service_account = account(self._target.api, NAMESPACE, chart_names.IDENTITY)
+        return str(service_account["metadata"]["uid"]) if service_account else ""
 
     def _token(self, victim: Victim) -> str:
         pod = (victim.place["name"], victim.place["uid"])
@@ -135,7 +142,7 @@ def _account(namespace: str, name: str) -> str:
     return f"{CORE}/namespaces/{namespace}/serviceaccounts/{name}"
 
 
-def made_again(account: Json) -> Json:
+def manifest_of(account: Json) -> Json:
     """Return the manifest that restores a deleted account; its UID will differ."""
     metadata = {
         key: account["metadata"][key] for key in ("name", "labels", "annotations") if key in account["metadata"]

@@ -1,4 +1,8 @@
-"""Upgrade: change the values of the platform's Helm release under load, then restore them with a rollback."""
+"""Upgrade: change the values of the platform's Helm release under load, then restore them with a rollback.
+
+The run is in a pod, so it asks the node driver on the kind cluster's host to run Helm. t0 is the moment from which the
+outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -36,26 +40,26 @@ class Upgrade(PodFault):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the pods that the upgrade must replace or add to."""
         release = self._target.host().ask("release", {}).result
-        found = super().victims(selector, seed)
-        return [replace(victim, place={**victim.place, RELEASE: release}) for victim in found]
+        pods = super().victims(selector, seed)
+        return [replace(victim, place={**victim.place, RELEASE: release}) for victim in pods]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Upgrade and return once it has had its effect and every pod of the release is ready."""
-        seen, before = Departures(self._target, victims), self._running(victims)
+        departures, before = Departures(self._target, victims), self._running(victims)
         keep_contact(self._target.host())
         asked = time.monotonic_ns()
-        (release,) = self._ask(UPGRADE, victims, seen).result["proof"]["victims"]
-        told = {"release": release, **self._arguments}
-        seen.poll()
-        if seen.staying() == victims and (added := sorted(self._running(victims) - before)):
+        (release,) = self._ask(UPGRADE, victims, departures).result["proof"]["victims"]
+        details = {"release": release, **self._arguments}
+        departures.poll()
+        if departures.staying() == victims and (added := sorted(self._running(victims) - before)):
             stayed = [{"instance": one.instance, "uid": one.place["uid"], "beside": added} for one in victims]
             proof = {"victims": stayed, "bracket": bracket(asked, time.monotonic_ns())}
-            return Effect(UPGRADE, victims, asked, proof | told)
+            return Effect(UPGRADE, victims, asked, proof | details)
         try:
-            seen.until_gone()
+            departures.until_gone()
         except Timeout:
-            raise FaultError(f"upgrade: it did not replace {', '.join(seen.left())}") from None
-        return Effect(UPGRADE, victims, seen.t0, seen.proof() | told)
+            raise FaultError(f"upgrade: it did not replace {', '.join(departures.left())}") from None
+        return Effect(UPGRADE, victims, departures.t0, departures.proof() | details)
 
     def revert(self, effect: Effect) -> None:
         """Roll back and return once every pod is ready."""
@@ -68,17 +72,17 @@ class Upgrade(PodFault):
     def _running(self, victims: list[Victim]) -> set[str]:
         """Return the names of the running instances of the victims' components."""
         components = {victim.place["component"] for victim in victims}
-        found = (each for each in self._target.instances() if each.component in components)
-        return {each.name for each in found if self._target.lifetime(each)}
+        instances = (each for each in self._target.instances() if each.component in components)
+        return {each.name for each in instances if self._target.lifetime(each)}
 
-    def _ask(self, verb: str, victims: list[Victim], seen: Departures | None = None) -> Reply:
+    def _ask(self, verb: str, victims: list[Victim], departures: Departures | None = None) -> Reply:
         """Return the host's answer, and watch the victims while waiting for it."""
         release = victims[0].place[RELEASE]
         body = {"fault": UPGRADE, "arguments": self._arguments, "victims": [release], "ttl": self._ttl}
 
         def answered() -> bool:
-            if seen:
-                seen.poll()
+            if departures:
+                departures.poll()
             return answer.done()
 
         try:

@@ -1,4 +1,9 @@
-"""The `Target` of a local platform that is up."""
+"""The `Target` of a local BlinkChamber, and the files and locks that record its state.
+
+A local platform runs all its servers on this machine under supervisord, each in its own network namespace if possible,
+and otherwise on its own loopback address. Its `Layout` has the servers' names and addresses, and is stored in
+platform.json in the platform's state folder.
+"""
 
 from __future__ import annotations
 
@@ -92,10 +97,10 @@ def coming_up(state: Path) -> Iterator[None]:
         yield
 
 
-def try_lock(file: IO[str], kind: int) -> bool:
+def try_lock(file: IO[str], operation: int) -> bool:
     """Lock an open file until it is closed, without waiting; return False if another lock is in the way."""
     try:
-        fcntl.flock(file, kind | fcntl.LOCK_NB)
+        fcntl.flock(file, operation | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     return True

@@ -1,4 +1,8 @@
-"""Serve the node faults of a kind cluster to its run, until that ends: `... node_driver CONTEXT`."""
+"""`python -m blinkchamber.node_driver CONTEXT` serves one run until that run ends.
+
+The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
+nodes or to upgrade the Helm release. It uses the same server, certificate and guardian as the agents on the nodes.
+"""
 
 from __future__ import annotations
 
@@ -44,8 +48,8 @@ def main() -> int:
 async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
     for name, content in api.secret(names.NAMESPACE, names.AGENT_TLS).items():
         write_private(tls / name, content)
-    suites, _ = nodes_by_use(api)
-    admission = Admission(nodes, frozenset(suites))
+    suite_nodes, _ = nodes_by_use(api)
+    admission = Admission(nodes, frozenset(suite_nodes))
 
     def machine(asked: dict[str, object]) -> Machine:
         guard(api)
@@ -53,11 +57,11 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
 
     guardian, stop = Guardian(nodes.state, lambda: nodes), asyncio.Event()
     app = application(HostVerbs(nodes, machine, arm), guardian, RunsToken(api).holds)
-    life = asyncio.create_task(child_process.watch(stop))
+    parent_watch = asyncio.create_task(child_process.watch(stop))
     try:
         await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)
     finally:
-        life.cancel()
+        parent_watch.cancel()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,9 @@
-"""Faults from a kind cluster's host: whole nodes killed or paused, and the Helm release upgraded."""
+"""Faults from a kind cluster's host: whole nodes killed or paused, and the Helm release upgraded.
+
+The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
+nodes or to upgrade the Helm release. A node is a container, so the container engine kills or pauses it. t0 is the
+moment from which the outage is measured.
+"""
 
 from __future__ import annotations
 
@@ -41,10 +46,10 @@ def of_node(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
     """Return the node fault of that name; FaultError for an unknown name or argument."""
     if name == UPGRADE:
         return made(name, UpgradeRelease, target, arguments)
-    kinds: dict[str, Callable[..., Fault]] = {"kill": KillNode, "pause": PauseNode, "isolate": Isolate}
-    if name not in kinds:
-        raise FaultError(f"{name} is not a node fault; there are {', '.join(kinds)}")
-    return made(name, kinds[name], target, arguments)
+    classes: dict[str, Callable[..., Fault]] = {"kill": KillNode, "pause": PauseNode, "isolate": Isolate}
+    if name not in classes:
+        raise FaultError(f"{name} is not a node fault; there are {', '.join(classes)}")
+    return made(name, classes[name], target, arguments)
 
 
 class KillNode:
@@ -71,15 +76,15 @@ class KillNode:
     def residue(self, victims: list[Victim]) -> list[str]:
         lines = []
         for instance in instances_of(self._target, victims):
-            found, before = self._target.container(instance), self._target.subject(instance)
-            if not found.runs:
+            container, before = self._target.container(instance), self._target.subject(instance)
+            if not container.runs:
                 lines.append(f"{instance.name} is down")
-            elif found.address != before.address:
-                lines.append(f"{instance.name} is at {found.address or 'no address'} and was at {before.address}")
+            elif container.address != before.address:
+                lines.append(f"{instance.name} is at {container.address or 'no address'} and was at {before.address}")
         return lines
 
     def _kill(self, victim: Victim, instance: Instance) -> dict[str, Any]:
-        lasting = {pid: tick for pid, tick in victim.processes.items() if pid == victim.pid or _lasts(pid)}
+        lasting = {pid: tick for pid, tick in victim.processes.items() if pid == victim.pid or _is_long_lived(pid)}
         with processes.held(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if victim.pid not in handles:
                 raise FaultError(f"kill: {victim.instance} ended before it was killed")
@@ -97,7 +102,7 @@ class KillNode:
         }
 
 
-def _lasts(pid: int) -> bool:
+def _is_long_lived(pid: int) -> bool:
     try:
         return time.time() - psutil.Process(pid).create_time() > LASTING_S
     except psutil.NoSuchProcess:

@@ -1,4 +1,7 @@
-"""The guardian of one fault of the driver on a kind cluster's host: `... node_driver.guardian ENTRY`."""
+"""`python -m blinkchamber.node_driver.guardian ENTRY` undoes one fault of a kind node if the node driver dies.
+
+ENTRY is the fault's file in the journal.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +12,9 @@ from blinkchamber.node_driver.nodes import open_nodes
 from chaosblink.injection import guardian
 
 
-def arm(place: Path) -> None:
-    """Start it for a journaled fault and return once it watches."""
-    guardian.arm(place, (sys.executable, "-P", "-m", __name__))
+def arm(entry_file: Path) -> None:
+    """Start a guardian for a journaled fault, and return once it watches."""
+    guardian.arm(entry_file, (sys.executable, "-P", "-m", __name__))
 
 
 if __name__ == "__main__":

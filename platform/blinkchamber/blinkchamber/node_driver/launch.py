@@ -1,4 +1,8 @@
-"""Runs the node driver next to a run that was started on a kind cluster's host."""
+"""Starts and stops the node driver for a run on kind.
+
+The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
+nodes or to upgrade the Helm release.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ from chaosblink.waiting import Timeout, until
 READY_S = 60.0
 """Long enough to undo the faults of an earlier run first."""
 UNDOING_S = 90.0
+"""Seconds that the driver gets to undo its faults when it is stopped."""
 
 
 @contextlib.contextmanager
@@ -66,8 +71,8 @@ def undo_left(context: str) -> list[str]:
 
 def _address(engine: Engine) -> str:
     """Return this machine's address on the network of the nodes; PlatformError if it has none."""
-    if kind := engine.apart():
-        raise PlatformError(f"pods cannot reach this machine with {kind}; use Docker Engine as a service of Linux")
+    if variant := engine.unreachable_variant():
+        raise PlatformError(f"pods cannot reach this machine with {variant}; use Docker Engine as a service of Linux")
     address = engine.gateway()
     try:
         socket.create_server((address, 0)).close()

@@ -1,4 +1,9 @@
-"""The nodes of a kind cluster as targets of faults, controlled with their container engine's command line."""
+"""The nodes of a kind cluster as targets of faults, controlled with their container engine's command line.
+
+The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
+nodes or to upgrade the Helm release. Each node is a container of Docker or Podman. `Nodes` presents them like servers,
+so that the engine's faults and journal work on them.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +29,7 @@ from chaosblink.system.state import state_root
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
 CONTROL_PLANE = "control-plane"
 KUBELET = 10250
+"""The kubelet's port, at which a node is asked to prove a partition."""
 ANSWER_S = 60.0
 """Starting a node takes the longest: some seconds on a busy machine."""
 
@@ -57,34 +63,34 @@ class Engine:
 
     def nodes(self) -> list[Container]:
         """Return every node of the cluster, running or not, in order of name."""
-        chosen = self._say("ps", "--all", "--quiet", "--no-trunc", "--filter", f"label={CLUSTER_LABEL}={self.cluster}")
-        if not chosen.split():
+        ids = self._run("ps", "--all", "--quiet", "--no-trunc", "--filter", f"label={CLUSTER_LABEL}={self.cluster}")
+        if not ids.split():
             return []
-        found = json.loads(self._say("inspect", "--type", "container", *chosen.split()))
-        return sorted((_container(one) for one in found), key=lambda node: node.name)
+        inspected = json.loads(self._run("inspect", "--type", "container", *ids.split()))
+        return sorted((_container(one) for one in inspected), key=lambda node: node.name)
 
     def gateway(self) -> str:
         """Return the host's address on the network of the nodes; empty while none of them runs."""
         return next((node.gateway for node in self.nodes() if node.gateway), "")
 
-    def apart(self) -> str:
+    def unreachable_variant(self) -> str:
         """Return the kind of Docker whose nodes have a network that this machine is not on; empty for other engines."""
         if self.program != "docker":
             return ""
-        told = self._say("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
-        return "Docker Desktop" if "Docker Desktop" in told else "rootless Docker" if "name=rootless" in told else ""
+        info = self._run("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
+        return "Docker Desktop" if "Docker Desktop" in info else "rootless Docker" if "name=rootless" in info else ""
 
     def kill(self, name: str) -> None:
         """End every process of a node at once."""
-        self._say("kill", "--signal", "KILL", name)
+        self._run("kill", "--signal", "KILL", name)
 
     def pause(self, name: str) -> None:
         """Freeze every process of a node."""
-        self._say("pause", name)
+        self._run("pause", name)
 
     def unpause(self, name: str) -> None:
         """Thaw the processes."""
-        self._say("unpause", name)
+        self._run("unpause", name)
 
     def start(self, name: str, network: str, address: str) -> None:
         """Restart a node at its old address. With another one, it reports Ready while its pods are unreachable.
@@ -93,11 +99,11 @@ class Engine:
         subnet, which kind's is not; it assigns the old address as long as no other container took it.
         """
         if self.program == "podman":
-            self._say("network", "disconnect", network, name)
-            self._say("network", "connect", "--ip", address, network, name)
-        self._say("start", name)
+            self._run("network", "disconnect", network, name)
+            self._run("network", "connect", "--ip", address, network, name)
+        self._run("start", name)
 
-    def _say(self, *arguments: str) -> str:
+    def _run(self, *arguments: str) -> str:
         command = [self.program, *arguments]
         try:
             done = subprocess.run(
@@ -131,14 +137,15 @@ def of_cluster(cluster: str) -> Engine:
     raise PlatformError(f"no container engine of this machine has nodes of the kind cluster {cluster}{why}")
 
 
-def _container(told: dict[str, Any]) -> Container:
-    labels, state = told["Config"]["Labels"], told["State"]
-    networks: dict[str, dict[str, Any]] = told["NetworkSettings"]["Networks"]
+def _container(inspected: dict[str, Any]) -> Container:
+    """Return a node from the output of `inspect`."""
+    labels, state = inspected["Config"]["Labels"], inspected["State"]
+    networks: dict[str, dict[str, Any]] = inspected["NetworkSettings"]["Networks"]
     network = next(iter(networks), "")
     settings = networks.get(network, {})
     return Container(
-        name=told["Name"].removeprefix("/"),
-        id=told["Id"],
+        name=inspected["Name"].removeprefix("/"),
+        id=inspected["Id"],
         role=labels.get(ROLE_LABEL, ""),
         status=state["Status"],
         pid=int(state["Pid"]),
@@ -184,23 +191,23 @@ class Nodes(Subjects[Machine]):
     def container(self, instance: Instance) -> Container:
         """Return a node's current state; PlatformError if the engine has none with that name and id."""
         machine = self.subject(instance)
-        for found in self.engine.nodes():
-            if (found.name, found.id) == (machine.name, machine.uid):
-                return found
+        for node in self.engine.nodes():
+            if (node.name, node.id) == (machine.name, machine.uid):
+                return node
         raise PlatformError(f"{self.engine.program} has no node {machine.name} of cluster {self.name} any more")
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the node's first process; None while it is down."""
-        found = self.container(instance)
-        return Lifetime(found.pid, found.started, found.id) if found.runs else None
+        node = self.container(instance)
+        return Lifetime(node.pid, node.started, node.id) if node.runs else None
 
     def processes(self, instance: Instance) -> list[int]:
         """Return the node's processes, beginning with its first one, from which all others descend."""
-        found = self.container(instance)
-        if not found.runs:
+        node = self.container(instance)
+        if not node.runs:
             return []
         try:
-            return [found.pid, *(each.pid for each in psutil.Process(found.pid).children(recursive=True))]
+            return [node.pid, *(each.pid for each in psutil.Process(node.pid).children(recursive=True))]
         except psutil.NoSuchProcess:  # it ended in the meantime
             return []
 
@@ -212,12 +219,12 @@ class Nodes(Subjects[Machine]):
 
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error if the node is down, because its network is gone too."""
-        if (found := self.container(instance)).runs:
-            self._uplink.mend(found.pid)
+        if (node := self.container(instance)).runs:
+            self._uplink.mend(node.pid)
 
     def dropped(self, instance: Instance) -> int | None:
-        found = self.container(instance)
-        return self._uplink.dropped(found.pid) if found.runs else None
+        node = self.container(instance)
+        return self._uplink.dropped(node.pid) if node.runs else None
 
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the other nodes that answer this one."""
@@ -232,10 +239,10 @@ class Nodes(Subjects[Machine]):
             self.engine.start(machine.name, machine.network, machine.address)
 
     def _pid(self, instance: Instance) -> int:
-        found = self.container(instance)
-        if not found.runs:
+        node = self.container(instance)
+        if not node.runs:
             raise PlatformError(f"{instance.name} is already down")
-        return found.pid
+        return node.pid
 
 
 def state_name(cluster: str) -> str:

@@ -1,4 +1,8 @@
-"""The verbs of the driver on a kind cluster's host, and the nodes that may be victims."""
+"""The requests (verbs) that the node driver serves, and the check of which nodes may be victims.
+
+The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
+nodes or to upgrade the Helm release.
+"""
 
 from __future__ import annotations
 
@@ -16,27 +20,27 @@ from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
 class Admission:
     """The nodes that may be victims: those of the named cluster, but never the suite's own."""
 
-    def __init__(self, nodes: Nodes, kept: frozenset[str]) -> None:
-        """`kept` are the names of the nodes on which the suite runs."""
-        self._nodes, self._kept = nodes, kept
+    def __init__(self, nodes: Nodes, suite_nodes: frozenset[str]) -> None:
+        """`suite_nodes` are the names of the nodes on which the suite runs."""
+        self._nodes, self._suite_nodes = nodes, suite_nodes
 
     def machine(self, asked: dict[str, Any]) -> Machine:
         """Return the node called `name` (with `uid`, if given), or the one with a `role`; FaultError otherwise."""
-        found = [node for node in self._nodes.engine.nodes() if _is_meant(node, asked)]
-        if len(found) != 1:
+        matching = [node for node in self._nodes.engine.nodes() if _matches(node, asked)]
+        if len(matching) != 1:
             wanted = asked.get("name") or asked.get("role")
             raise FaultError(
-                f"cluster {self._nodes.name} has {len(found)} nodes {wanted}, but a fault needs exactly one"
+                f"cluster {self._nodes.name} has {len(matching)} nodes {wanted}, but a fault needs exactly one"
             )
-        (node,) = found
-        if node.name in self._kept:
+        (node,) = matching
+        if node.name in self._suite_nodes:
             raise FaultError(f"{node.name} hosts the suite (chaosblink.io/suite=true) and is never a victim")
         if not node.runs:
             raise FaultError(f"{node.name} is already down: there is nothing to break")
         return Machine(name=node.name, uid=node.id, role=node.role, network=node.network, address=node.address)
 
 
-def _is_meant(node: Container, asked: dict[str, Any]) -> bool:
+def _matches(node: Container, asked: dict[str, Any]) -> bool:
     if "name" not in asked:
         return asked.get("role") == node.role == CONTROL_PLANE
     return bool(node.name == asked["name"] and asked.get("uid", node.id) == node.id)
@@ -52,7 +56,7 @@ class HostVerbs(Verbs):
         self.known[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
 
     def release(self, _: Body) -> Body:
-        """Return the release as a victim."""
+        """Return the release as a victim, with its revision in place of a pid."""
         return {
             "instance": chart_names.RELEASE,
             "pid": release_on(self._nodes).revision(),
@@ -63,7 +67,7 @@ class HostVerbs(Verbs):
     def inject(self, fault: str, body: Body) -> Body:
         """Inject a fault unless another node is already a victim, because no experiment hits more than one."""
         with self._lock:
-            entries = [journal.load(place) for place in journal.open_faults(self._nodes)]
+            entries = [journal.load(entry_file) for entry_file in journal.open_faults(self._nodes)]
             victims = [victim for entry in entries for victim in entry.victims] + victims_of(body)
             if len(named := {victim.instance for victim in victims}) != 1:
                 raise FaultError(
