@@ -194,7 +194,8 @@ def read_clusters(name: str, source: Path | str) -> Iterator[Readiness]:
 def _checked(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], blank: Readiness) -> Readiness:
     """Open the servers for reading, and fill a `blank` result in with their rules. `variables` hold their accounts."""
     from chaosblink.components import passwords
-    from chaosblink.conformance.live import NO_ANSWER, apply_rules
+    from chaosblink.conformance.live import apply_rules
+    from chaosblink.conformance.rule_outcome import NO_ANSWER
 
     with _own_environment(variables), _opened(name, file, parts) as (target, options), passwords.tried_once():
         results, servers = apply_rules(target), [each.name for each in target.instances()]

@@ -90,7 +90,7 @@ def _in_containers(where: dict[str, str]) -> _Survey:
             continue
         survey.engines.append(program)
         for project, containers in projects.items():
-            if (ids := frozenset(each.told["Id"] for each in containers)) in seen:  # `docker` may lead to Podman
+            if (ids := frozenset(each.inspected["Id"] for each in containers)) in seen:  # `docker` may lead to Podman
                 continue
             seen.add(ids)
             servers = () if project else tuple(sorted(each.name for each in containers if each.kind))

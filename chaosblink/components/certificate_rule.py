@@ -1,4 +1,8 @@
-"""The rule that every product with TLS has: no certificate has expired, or is about to."""
+"""The conformance rule that every product with TLS has: no certificate has expired, or is about to.
+
+A product builds its rule with `certificate_rule`. It passes a function that fetches one server's certificate, usually
+through `presented`.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +22,9 @@ from chaosblink.components.rules import SILENT, Finding, Found, NotApplicable, R
 from chaosblink.instances import Instance
 
 _MOST_NOTICE = timedelta(days=14)
+"""The earliest warning before a certificate expires."""
 _LAST_SHARE = 0.1
-"""The share of its life in which a certificate is overdue. Automatic renewals come earlier, also for short lives."""
+"""A certificate is overdue only in this last share of its life. Automatic renewals come earlier."""
 _MOST_OWN_CAS = 20
 """A file with more CAs is a system's bundle, which its distribution renews."""
 
@@ -38,7 +43,11 @@ def presented(
     own: str = "",
     begin: Callable[[socket.socket], bool] = lambda _: True,
 ) -> Presented | None:
-    """Return a server's certificate, valid or not; no secret is sent. None if `begin` finds that it has no TLS."""
+    """Return a server's certificate, valid or not, without sending a secret.
+
+    `own` is the file of our client certificate. `begin` does what the protocol needs before the handshake; if it finds
+    that the server has no TLS, the result is None.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if own:
@@ -47,13 +56,13 @@ def presented(
         if not begin(plain):
             return None
         with context.wrap_socket(plain, server_hostname=host or server.address) as secured:
-            found = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
+            certificate = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
             with suppress(OSError):  # a server logs an error if the connection just ends
                 secured.unwrap()
     trusted = Path(ca_file).read_bytes() if ca_file else b""
     cas = x509.load_pem_x509_certificates(trusted) if 0 < trusted.count(b"BEGIN CERT") <= _MOST_OWN_CAS else []
-    issuers = [each for each in cas if each.subject == found.issuer and each != found]
-    return Presented(found, max(issuers, key=lambda each: each.not_valid_after_utc, default=None))
+    issuers = [each for each in cas if each.subject == certificate.issuer and each != certificate]
+    return Presented(certificate, max(issuers, key=lambda each: each.not_valid_after_utc, default=None))
 
 
 def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None], reload: str) -> Rule:
@@ -67,12 +76,12 @@ def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
     if servers.is_endpoint:  # its provider renews it
         raise NotApplicable
     asked = [one for one, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
-    found = {name: its for name, its in replace(servers, answers={}).each(reader, asked).items() if its}
-    if not found and not servers.gaps:
+    certificates = {name: pair for name, pair in replace(servers, answers={}).each(reader, asked).items() if pair}
+    if not certificates and not servers.gaps:
         raise NotApplicable
-    for name, (own, issuer) in found.items():
+    for name, (own, issuer) in certificates.items():
         # A short life is deliberate only if the other servers have it too.
-        usual = max(_life(each.own) for each in found.values() if each.own.issuer == own.issuer)
+        usual = max(_life(each.own) for each in certificates.values() if each.own.issuer == own.issuer)
         yield from _if_overdue(f"the certificate of {name}", own, usual)
         if issuer:
             fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"
@@ -84,6 +93,7 @@ def _life(certificate: x509.Certificate) -> timedelta:
 
 
 def _if_overdue(what: str, certificate: x509.Certificate, life: timedelta, fix: str = "") -> Found:
+    """Yield a finding if a certificate has expired, and a risk if little of its usual `life` is left."""
     end, now = certificate.not_valid_after_utc, datetime.now(UTC)
     if end <= now:
         yield Finding(f"{what} expired on {end:%Y-%m-%d at %H:%M} UTC", fix)

@@ -1,4 +1,12 @@
-"""What a conformance rule is, and what it sees of the servers (docs/extending.md). A rule only reads."""
+"""What a conformance rule is, and how it reads the servers (docs/extending.md).
+
+A conformance rule predicts from a running cluster's settings and state whether a failover would work. It only reads. It
+is a function with `@rule` that gets `Servers`, and yields what it finds: a text or a `Finding` for something wrong, or
+one of the other records below. If it yields nothing wrong and has read every server, it passes.
+
+A rule asks a server through a *reader*, which is a function of the component and one server. `Servers.read` and
+`Servers.each` call it.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +43,7 @@ class Risk(Finding):
 
 
 class Unexamined(NamedTuple):
-    """Something about these very servers that no reading shows. The output lists it, and the verdict stays.
+    """A fact about these servers that the rule cannot read. The output lists it, and the verdict stays.
 
     A caveat that every cluster would get belongs in docs/reference/rules.md instead.
     """
@@ -44,9 +52,9 @@ class Unexamined(NamedTuple):
 
 
 class Assumed(Unexamined):
-    """A condition for the failover that no reading shows, such as `the proxy follows a new leader`.
+    """A condition for the failover that the rule cannot read, such as `the proxy follows a new leader`.
 
-    The answer names it. If a rule without a step is also broken, the answer names no successor.
+    The output names it. If a rule without a `step` is also broken, the output predicts no successor.
     """
 
 
@@ -75,7 +83,7 @@ Found = Iterable[str | Finding | Present | Successor | Unexamined | NotUnderstoo
 
 
 class NotChecked(Exception):
-    """The account or the place does not allow a question; `grant` says what would."""
+    """The rule may not or cannot read something. `grant` tells the user how to allow it."""
 
     def __init__(self, why: str, grant: str = "") -> None:
         super().__init__(why)
@@ -88,18 +96,22 @@ class NotApplicable(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A condition for a good failover. `RuleResult` explains the texts."""
+    """A condition for a good failover, with the texts that the output shows for it."""
 
     name: str
     """It begins with the component's name and a hyphen."""
     question: str
+    """The heading under which the output groups it, such as `TAKEOVER` or `LOSS`."""
     title: str
+    """The condition as a sentence."""
     effect: str
+    """What will happen if it is broken."""
     fix: str
     experiment: str
+    """The experiment that would show that effect."""
     check: Callable[[Servers], Found]
     step: Step | None = None
-    """A store with a leader is READY only if a rule for CHOOSE yields its `Successor`."""
+    """The step of a failover that it guards. A store is READY only if a rule for CHOOSE yields its `Successor`."""
 
     @property
     def component(self) -> str:
@@ -120,6 +132,7 @@ class Servers:
     component: Any
     """Their `Server`, with its clients and its `service`."""
     answers: dict[Instance, Answer]
+    """Each server's reply to the query for its role. The role is empty if the server did not answer."""
     parts: Mapping[str, Any]
     """The entries of the platform file; empty without a file."""
     had: tuple[str, ...]
@@ -171,6 +184,7 @@ class Servers:
         return fix if self.is_healthy else "first bring every server into service, then ask again for the next step"
 
     def need_single_servers(self) -> None:
+        """Raise NotChecked for a managed service, whose servers cannot be asked one by one."""
         if self.is_endpoint:
             raise NotChecked("an endpoint shows only the leader", "name the servers in the platform file, if you can")
 
@@ -180,7 +194,7 @@ class Servers:
             raise NotChecked("it depends on the unlisted servers", "name them in the platform file")
 
     def read(self, reader: Reader[T], server: Instance) -> T:
-        """Return what one server says, or raise the reader's error."""
+        """Return a reader's result for one server. Errors but NotChecked and NotApplicable become ConnectionError."""
         if server in self.answers and not self.answers[server].role:
             raise ConnectionError(f"{server.name} does not answer")
         try:
@@ -218,8 +232,8 @@ def not_understood(
 
     A setting without an entry in `defaults` is at its default only if it is empty.
     """
-    for server, its in settings.items():
-        for name, value in its.items():
+    for server, values in settings.items():
+        for name, value in values.items():
             if name not in known and _as_text(value) != _as_text((defaults or {}).get(name)):
                 yield NotUnderstood(name, server)
 
@@ -232,7 +246,7 @@ def differences(settings: Mapping[str, Mapping[str, Any]], names: Iterable[str])
     """Yield a line for each of these settings that differs between the servers. None of them may be a secret."""
     for name in names:
         having: dict[str, list[str]] = {}
-        for server, its in settings.items():
-            having.setdefault(str(its.get(name, "")) or "empty", []).append(server)
+        for server, values in settings.items():
+            having.setdefault(str(values.get(name, "")) or "empty", []).append(server)
         if len(having) > 1:
             yield f"{name} is {' but '.join(value + ' on ' + ', '.join(servers) for value, servers in having.items())}"

@@ -1,4 +1,9 @@
-"""`chaosblink describe` for containers: a first platform file from what their servers tell. It changes nothing."""
+"""`chaosblink describe` for Docker and Podman: writes a first platform file from running containers.
+
+It asks each container which servers it runs (`container_survey.py`), keeps the largest cluster of each kind, and prints
+one YAML entry for each. A server's report about itself is its `told`. Guesses and missing secrets become comments, so
+the YAML is put together by hand. Nothing is changed, and no secret is printed.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +26,7 @@ from chaosblink.platforms.hosts.shell import Host, Shell
 
 PROJECT = "com.docker.compose.project"
 PLAIN = re.compile(r"[A-Za-z][\w./-]*|[\d.]+:\d+|\d+s")
+"""The values that need no quotes, unless they are among `WORDS_OF_YAML`."""
 WORDS_OF_YAML = ("null", "true", "false", "yes", "no", "on", "off")
 ASKED_THROUGH_PROXY = 3
 """New connections that must all reach the leader, so that a port which takes turns among the servers is not chosen."""
@@ -38,32 +44,34 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
         everything = sorted((RunningContainer(each, shell, place) for each in inspected), key=lambda each: each.name)
         by_kind, left_out = _clusters([member for each in everything for member in each.members()])
         if not by_kind:
-            refuse(f"{each.found.name}: {each.told.unsupported}" for each in left_out[:1] if each.told.unsupported)
+            refuse(f"{each.container.name}: {each.told.unsupported}" for each in left_out[:1] if each.told.unsupported)
             known, seen = ", ".join(components.describable()), ", ".join(each.name for each in everything)
             raise PlatformError(f"none of {seen} is one of {known}; write the file as in docs/guides/your-servers.md")
-        named = {member.found for members in by_kind.values() for member in members}
+        named = {member.container for members in by_kind.values() for member in members}
         others = [each for each in everything if each not in named]
         for kind in by_kind:
             lines += [f"{kind}:", *(f"  {line}" for line in _entry(kind, by_kind, others, keys))]
     lines += [
-        _comment(f"{one.found.name} is left out: {one.told.unsupported or one.told.outsider}") for one in left_out
+        _comment(f"{one.container.name} is left out: {one.told.unsupported or one.told.outsider}") for one in left_out
     ]
-    stores = {one.found for one in left_out if one.told.cluster or one.told.unsupported or one.told.lacks}
-    lines += server_proposals.of_containers([each.told for each in others if each not in stores], by_kind, keys)
+    stores = {one.container for one in left_out if one.told.cluster or one.told.unsupported or one.told.lacks}
+    lines += server_proposals.of_containers([each.inspected for each in others if each not in stores], by_kind, keys)
     return "\n".join(lines)
 
 
 def running(where: dict[str, str]) -> dict[str, list[RunningContainer]]:
     """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
-    place, found = engine.find(where), defaultdict(list)
+    place, by_project = engine.find(where), defaultdict(list)
     with Shell(Host.of(place)) as shell:
         names = shell.run(f"{place['engine']} ps --format '{{{{.Names}}}}' 2>/dev/null").split()
         for each in engine.inspect(shell, place["engine"], names) if names else ():
-            found[(each["Config"].get("Labels") or {}).get(PROJECT, "")].append(RunningContainer(each))
-    return found
+            by_project[(each["Config"].get("Labels") or {}).get(PROJECT, "")].append(RunningContainer(each))
+    return by_project
 
 
 def _of_project(shell: Shell, program: str, project: str) -> list[str]:
+    """Return the names of a Compose project's containers; PlatformError lists the projects if it has none."""
+
     def listed(label: str, template: str) -> list[str]:
         command = shlex.join([program, "ps", "--filter", f"label={label}", "--format", template])
         return shell.run(f"{command} 2>/dev/null").split()
@@ -72,20 +80,19 @@ def _of_project(shell: Shell, program: str, project: str) -> list[str]:
         return names
     others = listed(PROJECT, "{{.Names}}")
     projects = {each["Config"]["Labels"][PROJECT] for each in engine.inspect(shell, program, others)} if others else ()
-    there = f"there are {', '.join(sorted(projects))}" if projects else "start it, or choose another --engine"
-    raise PlatformError(f"{program} runs no container of the Compose project {project!r}; {there}")
+    hint = f"there are {', '.join(sorted(projects))}" if projects else "start it, or choose another --engine"
+    raise PlatformError(f"{program} runs no container of the Compose project {project!r}; {hint}")
 
 
 def _clusters(members: list[ContainerServer]) -> tuple[ByKind, list[ContainerServer]]:
     """Return the largest cluster of each kind, and the servers that say that they are not in it."""
     by_kind: ByKind = {}
     left_out = []
-    for kind in sorted(
-        {each.told.kind for each in members}, key=lambda kind: (components.store_for(kind) != kind, kind)
-    ):
-        known, chosen = components.KNOWN[kind].signs(), {name: [one.told for one in by_kind[name]] for name in by_kind}
+    kinds = {each.told.kind for each in members}
+    for kind in sorted(kinds, key=lambda kind: (components.store_for(kind) != kind, kind)):  # stores come first
+        signs, chosen = components.KNOWN[kind].signs(), {name: [one.told for one in by_kind[name]] for name in by_kind}
         alike = [each for each in members if each.told.kind == kind]
-        alike = [each._replace(told=known.among(_with_a_peers_account(each, alike).told, chosen)) for each in alike]
+        alike = [each._replace(told=signs.among(_with_a_peers_account(each, alike).told, chosen)) for each in alike]
         sizes = Counter(each.told.cluster for each in alike if each.told.cluster)
         for each in alike:
             if each.told.cluster and each.told.cluster != sizes.most_common(1)[0][0]:
@@ -99,56 +106,63 @@ def _clusters(members: list[ContainerServer]) -> tuple[ByKind, list[ContainerSer
 
 
 def _with_a_peers_account(member: ContainerServer, alike: list[ContainerServer]) -> ContainerServer:
-    """Ask again if a container shows no password: a follower often gets its accounts with its leader's data."""
-    peers = {each.told.cluster: each.found for each in reversed(alike) if each.told.account and each.told.cluster}
+    """Ask a server again with its peers' passwords if its own container shows none that works.
+
+    A follower often gets its accounts with its leader's data.
+    """
+    peers = {each.told.cluster: each.container for each in reversed(alike) if each.told.account and each.told.cluster}
     if member.told.cluster or "password" not in member.told.lacks or not peers:
         return member
     for peer in peers.values():
-        if (answer := member.found.ask(member.port, member.told.kind, peer)) and answer.account:
-            why = f"it is {answer.account['password']} of {peer.name}, which {member.found.name} lacks"
+        if (answer := member.container.ask(member.port, member.told.kind, peer)) and answer.account:
+            why = f"it is {answer.account['password']} of {peer.name}, which {member.container.name} lacks"
             return member._replace(told=replace(answer, account={}, lacks={"password": why}))
     return member._replace(told=replace(member.told, outsider="it accepts the password of no other server"))
 
 
 def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dict[str, str]) -> Iterator[str]:
-    """Yield the lines of an entry. Of a variable that may be secret, only the name is taken."""
+    """Yield the lines of one kind's entry. Of a variable that may be secret, only the name is printed.
+
+    `others` are the containers without a server, among which may be a proxy. `keys` go into every entry.
+    """
     members, server = by_kind[kind], components.KNOWN[kind]
-    first, known, entry = members[0], server.signs(), components.entry_of(kind)
-    yield f"containers: [{', '.join(_text(each.found.name) for each in members)}]"
+    first, signs, entry = members[0], server.signs(), components.entry_of(kind)
+    yield f"containers: [{', '.join(_text(each.container.name) for each in members)}]"
     yield from (_line(key, _text(value)) for key, value in keys.items())
     if len({each.port for each in members}) > 1:
-        yield _line("port", "{" + ", ".join(f"{_text(each.found.name)}: {each.port}" for each in members) + "}")
+        yield _line("port", "{" + ", ".join(f"{_text(each.container.name)}: {each.port}" for each in members) + "}")
     elif first.port != server.port:
         yield _line("port", str(first.port))
     hosts, comment = _service(members, others) if entry.has_service else ([], "")
     if hosts:
         yield _line("service", _text(hosts[0]) if len(hosts) == 1 else json.dumps(hosts), comment)
-    variables = engine.variables(first.found.told)
-    product = known.installer_of(first.found.image, f"{first.found.command}\n{first.found.commands}", variables)
-    has = {
+    variables = engine.variables(first.container.inspected)
+    installer = signs.installer_of(
+        first.container.image, f"{first.container.command}\n{first.container.commands}", variables
+    )
+    variable_of = {  # the first variable that the container sets for each value
         value: name
-        for value, candidates in known.variables_of(product, kind).items()
+        for value, candidates in signs.variables_of(installer, kind).items()
         for name in reversed(candidates)
         if variables.get(name)
     }
-    account, comment = _account(first, has)
-    plain = {value: variables[name] for value, name in has.items() if value in entry.settings}
-    settings = known.settings(ContainerFacts(product, first.port, plain, account, next(iter(hosts), ""))) | {
-        **first.told.settings
-    }
+    account, comment = _account(first, variable_of)
+    plain = {value: variables[name] for value, name in variable_of.items() if value in entry.settings}
+    facts = ContainerFacts(installer, first.port, plain, account, service=next(iter(hosts), ""))
+    settings = {**signs.settings(facts), **first.told.settings}
     yield from (_line(key, _text(guess.value), guess.comment) for key, guess in settings.items())
     if account:
         sources = ", ".join(f"{name}: {_text(source)}" for name, source in account.items())
         yield _line(ACCOUNT, f"{{{sources}}}", comment)
     if entry.has_data:
         deciding = by_kind.get(server.elected_by, members)
-        yield from _back_within(deciding, Guess(str(product.failover_wait_s), product.name))
+        yield from _back_within(deciding, Guess(str(installer.failover_wait_s), installer.name))
     if server.elected_by and server.elected_by not in by_kind:
         yield _comment(
             f"It cannot be tested without its {server.elected_by}. Add: {server.elected_by}: {{containers: [...]}}"
         )
     yield from dict.fromkeys(_comment(each.told.line) for each in members if each.told.line)
-    yield from (_comment(f"{each.found.name}: {each.told.note}") for each in members if each.told.note)
+    yield from (_comment(f"{each.container.name}: {each.told.note}") for each in members if each.told.note)
 
 
 def _account(first: ContainerServer, has: dict[str, str]) -> tuple[dict[str, str], str]:
@@ -173,7 +187,10 @@ def _holds_value(name: str, variable: str) -> bool:
 
 
 def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[str]:
-    """Allow twice the time that the servers wait before a failover; `default` is what their product usually waits."""
+    """Yield the limit for an outage, which is twice the time that the servers wait before a failover.
+
+    `deciding` are the servers that start a failover. If they do not tell, `default` has their installer's usual wait.
+    """
     slowest = max((each.told for each in deciding), key=lambda each: each.waits_s)
     waits_s = slowest.waits_s or int(default.value)
     if slowest.waits_s:
@@ -188,23 +205,23 @@ def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[st
 
 def _service(members: list[ContainerServer], others: list[RunningContainer]) -> tuple[list[str], str]:
     """Return a proxy's port that leads to the leader, or else the address of every server; and a comment."""
-    first, known = members[0], components.KNOWN[members[0].told.kind].signs()
-    usual = (first.port, *known.pooler_ports)
+    first, signs = members[0], components.KNOWN[members[0].told.kind].signs()
+    usual = (first.port, *signs.pooler_ports)
     offers = [(each, port) for each in others if each.passes_on for port in each.listening or each.ports]
-    offers.sort(key=lambda offer: (offer[1] not in usual, not engine.published(offer[0].told, offer[1])))
+    offers.sort(key=lambda offer: (offer[1] not in usual, not engine.published(offer[0].inspected, offer[1])))
     owner = next((each for each in members if each.told.account), first)
     guess = None
     for proxy, port in offers:
         if not (place := proxy.reached_at(port)):
             continue
-        answer = proxy.ask(port, first.told.kind, owner.found) if owner.told.cluster else None
+        answer = proxy.ask(port, first.told.kind, owner.container) if owner.told.cluster else None
         if answer and answer.cluster == owner.told.cluster:
-            again = (proxy.ask(port, first.told.kind, owner.found) for _ in range(ASKED_THROUGH_PROXY - 1))
+            again = (proxy.ask(port, first.told.kind, owner.container) for _ in range(ASKED_THROUGH_PROXY - 1))
             if answer.leads and all(each and each.leads for each in again):
                 return [authority(*place)], proxy.name
         elif not (answer and answer.cluster) and (port in usual or not owner.told.cluster):
             guess = guess or ([authority(*place)], f"a guess: port {port} of {proxy.name} must lead to the leader")
-    places = [each.found.reached_at(each.port) or (each.found.name, each.port) for each in members]
+    places = [each.container.reached_at(each.port) or (each.container.name, each.port) for each in members]
     comment = "no proxy was found; if your applications use one, name that" if len(places) > 1 else ""
     return guess or ([authority(*each) for each in places], comment)
 

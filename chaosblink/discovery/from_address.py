@@ -1,4 +1,8 @@
-"""Turns the address of `--from` into the entries of a platform file. No message quotes more than its hosts."""
+"""Implements `--from URL`: finds a whole cluster from one address, and describes it as a platform file would.
+
+The URL's scheme selects the products that may answer there. Each product's discovery asks the server for the members of
+its cluster. The URL may hold a password, so no message quotes more than its hosts.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,7 @@ _FOR_FAULTS = """\
 # `chaosblink conformance` can read these servers as they are. For faults, a machine's name must work with ssh,
 # and each entry needs its systemd `unit`, or a `pid_file` and a `start` command (docs/guides/your-servers.md).
 """
+"""The comment above a printed file."""
 
 
 def shown(address: str) -> str:
@@ -28,14 +33,14 @@ def shown(address: str) -> str:
     if urls.SOURCE.fullmatch(address) and "://" not in address:
         return address
     with suppress(PlatformError):
-        url = _readings(address)[0][1]
+        url = _candidates(address)[0][1]
         return f"{url.scheme}://{','.join(authority(*each) for each in url.hosts)}/{url.path}".rstrip("/")
     return "--from"
 
 
 def clusters(address: str) -> list[Cluster]:
     """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
-    readings = _readings(address)
+    readings = _candidates(address)
     if readings[0][1].password and not urls.SOURCE.fullmatch(address):
         raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
     with ThreadPoolExecutor() as pool:
@@ -50,21 +55,22 @@ def clusters(address: str) -> list[Cluster]:
 
 
 def _behind_each_host(product: ProductDiscovery, url: Url) -> list[Cluster]:
-    """Begin the search once at each host, because they may disagree, as after a split.
+    """Return the clusters that a search from each host of a URL finds. After a split, the hosts disagree.
 
     The later hosts wait for the first answer, because each refusal of a stale password may help to lock the account.
     """
-    found = product.clusters(url)
-    later = [] if all(each.error for each in found) else range(1, len(url.hosts))
+    distinct = product.clusters(url)
+    later = [] if all(each.error for each in distinct) else range(1, len(url.hosts))
     with ThreadPoolExecutor() as pool:
         others = [pool.submit(product.clusters, replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]])) for n in later]
     for cluster in (each for answer in others if not answer.exception() for each in answer.result()):
-        if not any(_is_the_same(each, cluster) for each in found):
-            found.append(cluster)
-    return found
+        if not any(_is_the_same(each, cluster) for each in distinct):
+            distinct.append(cluster)
+    return distinct
 
 
 def _is_the_same(one: Cluster, other: Cluster) -> bool:
+    """Return whether two searches have found one cluster: it has the same name, and shares a server."""
     return one.name == other.name and bool(one.error or other.error or _addresses(one) & _addresses(other))
 
 
@@ -74,6 +80,7 @@ def _addresses(cluster: Cluster) -> set[str]:
 
 
 def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
+    """Return the address if it is one member's own, and so would not follow a failover; otherwise nothing."""
     listed = (entry.get("machines") or entry.get("processes", {}) for entry in cluster.content.values())
     members = [Member(name, *entrances(place)[0]) for each in listed for name, place in each.items()]
     return authority(*hosts[0]) if len(hosts) == 1 and is_a_member(*hosts[0], members) else ""
@@ -103,8 +110,8 @@ def described(address: str) -> str:
     return _FOR_FAULTS + "".join(f"# {note}\n" for note in notes) + entries.rstrip()
 
 
-def _readings(address: str) -> list[tuple[ProductDiscovery, Url]]:
-    """Return the address as each product that knows its scheme reads it."""
+def _candidates(address: str) -> list[tuple[ProductDiscovery, Url]]:
+    """Parse an address, and return it with the discovery of each product that knows its scheme."""
     products = [product for kind in plugins.installed("stores") if (product := discovery_of(kind))]
 
     def read(schemes: dict[str, int]) -> Url:

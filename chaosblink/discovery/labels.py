@@ -1,4 +1,4 @@
-"""What `chaosblink describe` knows about the labels and Services of any chart or operator."""
+"""What `chaosblink describe` knows about the labels and the Service names of any chart or operator."""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""Finds a cluster from one of its addresses, and the members that a platform file lacks.
+"""What the products share to find the members of a cluster.
 
-A product takes part with a module `discovery` in its folder, which fits `ProductDiscovery`.
+`--from URL` uses it to find a whole cluster from one address, and the conformance rules to see whether the user's
+platform file lists every member. Each product does the asking in a module that fits `ProductDiscovery`, and registers
+that under the entry point `chaosblink.discovery`.
+
+Servers name each other by the addresses that they use themselves. If one announces `127.0.0.1`, and we have reached it
+through a tunnel, that address is another machine's, and must not get the password. `located` sorts this out.
 """
 
 from __future__ import annotations
@@ -42,16 +47,17 @@ class Member(NamedTuple):
 
     def is_listed_as(self, instance: Instance) -> bool:
         """Return whether its name or its address shows that it is this server of the platform file."""
-        is_there = self.host and instance.is_at(self.host) and self.port in (0, instance.port, instance.own_port)
-        return bool(is_there or (self.name and instance.is_at(self.name)))
+        has_its_address = self.host and instance.is_at(self.host) and self.port in (0, instance.port, instance.own_port)
+        return bool(has_its_address or (self.name and instance.is_at(self.name)))
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """A store's entries for a platform file."""
+    """A cluster that was found behind an address."""
 
     name: str
     content: dict[str, dict[str, Any]]
+    """Its entries for a platform file, by kind of server."""
     variables: dict[str, str] = field(default_factory=dict, repr=False)
     """The secrets that the entries expect in variables. They may have come from elsewhere."""
     error: str = ""
@@ -61,7 +67,7 @@ class Cluster:
 
 
 class ProductDiscovery(Protocol):
-    """What a product's module `discovery` has."""
+    """What a module under the entry point `chaosblink.discovery` must have."""
 
     SCHEMES: Mapping[str, int]
     """The schemes of its addresses, each with its usual port."""
@@ -120,9 +126,10 @@ def cluster_id(servers: Server, instance: Instance) -> str:
 
 
 def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
-    """Return the answer of the first of a URL's hosts that gives one; otherwise ConnectionError with each reason.
+    """Ask a URL's hosts in turn, and return the first answer; otherwise ConnectionError with each reason.
 
-    A PlatformError, as for a refused password, ends the search.
+    A PlatformError, as for a refused password, ends the search. A reply that cannot be parsed means that another
+    program answers there.
     """
     reasons = []
     for host, port in url.hosts:
@@ -138,9 +145,10 @@ def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
 
 
 def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
-    """Return the host that a server at `asked` means; empty if that is out of reach.
+    """Translate a host that the server at `asked` has announced into one that this machine can use.
 
-    Its loopback is ours only if the server `is_here`. Otherwise, an address of this machine is a tunnel to it.
+    Only a loopback address needs that, and it means the server's own machine. The result is empty if we cannot reach
+    that machine, because `asked` is a tunnel. `is_here` says that the server itself runs on this machine.
     """
     if not _is_loopback(announced):
         return announced
@@ -151,24 +159,25 @@ def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
 
 def runs_here(program: str, asked: Member) -> bool:
     """Return whether a product's own process on this machine answers at an address, and no tunnel or proxy."""
-    there = _addresses(asked.host)
-    is_ours = _is_loopback(asked.host) or any(map(own_machine.has_address, there))
-    return is_ours and own_machine.serves(program, there, asked.port)
+    addresses = _addresses(asked.host)
+    is_local = _is_loopback(asked.host) or any(map(own_machine.has_address, addresses))
+    return is_local and own_machine.serves(program, addresses, asked.port)
 
 
 def located(announced: Iterable[Member], asked: Member, is_here: bool) -> list[Member]:
     """Return the members that a server has named, at their addresses from here; PlatformError if one has none."""
-    found = {each: each._replace(host=seen_from_here(each.host, asked.host, is_here)) for each in announced}
-    if lost := [each for each, here in found.items() if not here.host]:
-        why = f"{asked} is a tunnel or a proxy, so {lost[0]} may be on another machine, and got no password"
+    translated = {each: each._replace(host=seen_from_here(each.host, asked.host, is_here)) for each in announced}
+    if unreachable := [each for each, here in translated.items() if not here.host]:
+        why = f"{asked} is a tunnel or a proxy, so {unreachable[0]} may be on another machine, and got no password"
         raise PlatformError(f"{why}; run this on that machine with a server's own port, or write a platform file")
-    return list(found.values())
+    return list(translated.values())
 
 
 def _is_loopback(host: str) -> bool:
-    """Also count the addresses that a client takes for the loopback, such as 0.0.0.0."""
-    found = (ipaddress.ip_address(each or "::") for each in _addresses(host))
-    return any(x.is_loopback or x.is_unspecified for x in (getattr(x, "ipv4_mapped", None) or x for x in found))
+    """Return whether a host is the loopback, or an address that a client takes for it, such as 0.0.0.0."""
+    parsed = (ipaddress.ip_address(address or "::") for address in _addresses(host))
+    unmapped = (getattr(address, "ipv4_mapped", None) or address for address in parsed)
+    return any(address.is_loopback or address.is_unspecified for address in unmapped)
 
 
 def _addresses(host: str) -> set[str]:
@@ -177,7 +186,10 @@ def _addresses(host: str) -> set[str]:
 
 
 def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
-    """Return whether an address is a member's own, and so no proxy's. Another name for it may follow the leader."""
+    """Return whether an address is a member's own, rather than a proxy's.
+
+    A DNS name counts only if it is the member's own name, because any other may move to the next leader.
+    """
 
     def is_its(member: Member) -> bool:
         is_named = host == "localhost" or member.name in (host, host.partition(".")[0])
@@ -193,22 +205,24 @@ def is_own_address(server: Instance, host: str, port: int) -> bool:
 
 
 def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
-    """Return whether a service has no other address than this server's own."""
+    """Return whether all of the clients' addresses are this server's own, so that none would follow a failover."""
     return bool(entrances) and all(is_own_address(server, *each) for each in entrances)
 
 
 def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
-    """Return the key of an entry that lists these members, under names that are unique and fit for a file."""
-    found = list(dict.fromkeys(members))
-    uses, listed = Counter(each.name or each.host for each in found), dict[str, str]()
-    for name, host, port in found:
+    """Return the key `machines` of an entry, or `processes` if all are local, with a unique name for each member."""
+    distinct = list(dict.fromkeys(members))
+    uses, listed = Counter(each.name or each.host for each in distinct), dict[str, str]()
+    for name, host, port in distinct:
         unique = (name or host) if uses[name or host] == 1 else f"{host}-{port}"
         plain = re.sub(r"(?a)^\W|[^\w.-]", "_", unique)
         listed[f"{plain}-{len(listed)}" if plain in listed else plain] = authority(host, port)
-    return {"processes" if all(_is_loopback(each.host) for each in found) else "machines": dict(sorted(listed.items()))}
+    return {
+        "processes" if all(_is_loopback(each.host) for each in distinct) else "machines": dict(sorted(listed.items()))
+    }
 
 
-def variable(*usual: str) -> str:
+def first_set_variable(*usual: str) -> str:
     """Return the name of the first of these variables that the caller has set; empty if there is none."""
     return next((name for name in usual if CALLERS.get(name)), "")
 

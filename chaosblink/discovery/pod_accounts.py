@@ -1,4 +1,9 @@
-"""Finds the Secrets and keys with which clients can log in to a server. It uses names, never a Secret's values."""
+"""Proposes the Secret with which our clients can log in to servers in pods, for `chaosblink describe`.
+
+It follows the variables and mounts of the server's container to their Secrets, and knows how common operators name
+theirs. An *account* is the values that a login needs, such as `username` and `password`. Only the names and keys of
+Secrets are used, never their values.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,9 @@ from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.platforms.kubernetes.api import Json
 
 Entry = dict[str, Any]
+"""Keys of a platform file's entry."""
 Notes = dict[str, str]
+"""A comment for each of those keys."""
 
 
 class Key(NamedTuple):
@@ -31,12 +38,12 @@ def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
     variables = found.signs.variables_of(found.installer, found.kind)
     declared = components.entry_of(found.kind)
     account = (*declared.account, *declared.optional_account)
-    files = {name: file for name in account if (file := _injected(found.pods[0], box, variables.get(name, ())))}
+    files = {name: file for name in account if (file := _injected_file(found.pods[0], box, variables.get(name, ())))}
     others = {name: names for name, names in variables.items() if name not in files}
-    sources = {name: value for name, names in others.items() if (value := _first(found, box, names))}
+    sources = {name: value for name, names in others.items() if (value := _source_of(found, box, names))}
     held = {name: value for name, value in sources.items() if isinstance(value, Key)}
     plain = {name: value for name, value in sources.items() if isinstance(value, str)}
-    secret, note = ("", "") if "password" in files else _account(found, box, held)
+    secret, note = ("", "") if "password" in files else _choose_secret(found, box, held)
     entry: Entry = {"secret": secret} if secret else {}
     notes = {"secret": "; ".join(filter(None, (note, found.installer.account_comment)))}
     wanted = [name for name in held if name in account]
@@ -45,18 +52,22 @@ def proposal(found: PodGroup, box: Json, service: str) -> tuple[Entry, Notes]:
         entry["keys"], notes["keys"] = keys, "an agent injects these files into the pods" if files else ""
     name, _, port = service.partition(":")
     inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
-    seen = ContainerFacts(
+    facts = ContainerFacts(
         found.installer, found.port, plain, [*held, *files], inside, _probed_host(box), _files(found.pods[0], box)
     )
-    for key, guess in found.signs.settings(seen).items():
+    for key, guess in found.signs.settings(facts).items():
         entry[key], notes[key] = guess
-    if CA not in seen.account_keys and found.signs.uses_tls(seen):
+    if CA not in facts.account_keys and found.signs.uses_tls(facts):
         notes["secret"] += "; add ca.crt, because the servers use TLS"
     return entry, notes
 
 
-def _account(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str]:
-    """Return the Secret with the account, and a comment; add the keys that it provides to `held`."""
+def _choose_secret(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str]:
+    """Return the name of the Secret with the account, and a comment for the user.
+
+    `held` has the account's values that the container's variables take from Secrets. The chosen Secret's keys are added
+    to it.
+    """
     declared, signs, existing = components.entry_of(found.kind), found.signs, found.around.secrets
     needed = declared.account
     if "password" in held and not found.installer.secret_patterns:
@@ -92,18 +103,19 @@ def _account(found: PodGroup, box: Json, held: dict[str, Key]) -> tuple[str, str
 
 
 def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, Key]:
-    found = {name: [key for key in (name, *other_keys.get(name, ())) if key in keys] for name in needed}
-    return {name: Key(secret, fitting[0]) for name, fitting in found.items() if fitting}
+    """Return the key of a Secret for each needed value that it has, under its usual name or another."""
+    candidates = {name: [key for key in (name, *other_keys.get(name, ())) if key in keys] for name in needed}
+    return {name: Key(secret, fitting[0]) for name, fitting in candidates.items() if fitting}
 
 
-def _first(found: PodGroup, box: Json, names: tuple[str, ...]) -> Key | str | None:
+def _source_of(found: PodGroup, box: Json, names: tuple[str, ...]) -> Key | str | None:
     """Return the source of the first of these variables that a container has: a Secret's key, or plain text."""
     variables = {each["name"]: each for each in box.get("env") or []}
     for name in names:
         if source := (variables.get(name, {}).get("valueFrom") or {}).get("secretKeyRef"):
             return Key(source["name"], source["key"])
         if (value := variables.get(name, {}).get("value")) and "$(" not in value:
-            return _mounted(found.pods[0], box, PurePosixPath(value)) or str(value)
+            return _mounted_key(found.pods[0], box, PurePosixPath(value)) or str(value)
         for loaded in (each for each in box.get("envFrom") or [] if "secretRef" in each):
             secret, key = loaded["secretRef"]["name"], name.removeprefix(loaded.get("prefix", ""))
             if key in (found.around.secrets or {}).get(secret, []):
@@ -111,7 +123,7 @@ def _first(found: PodGroup, box: Json, names: tuple[str, ...]) -> Key | str | No
     return None
 
 
-def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
+def _injected_file(pod: Json, box: Json, names: tuple[str, ...]) -> str:
     """Return the injected file that one of these variables names, or else one that is named like them.
 
     It goes before a Secret, as in the start scripts of Bitnami's images.
@@ -125,7 +137,7 @@ def _injected(pod: Json, box: Json, names: tuple[str, ...]) -> str:
     return str(next(iter(named or alike), ""))
 
 
-def _mounted(pod: Json, box: Json, file: PurePosixPath) -> Key | None:
+def _mounted_key(pod: Json, box: Json, file: PurePosixPath) -> Key | None:
     """Return the Secret's key that a container sees as this file."""
     volumes = {each["name"]: each for each in pod["spec"].get("volumes") or []}
     mounts = [each for each in box.get("volumeMounts") or [] if file.is_relative_to(each["mountPath"])]
@@ -142,6 +154,7 @@ def _mounted(pod: Json, box: Json, file: PurePosixPath) -> Key | None:
 
 
 def _probed_host(box: Json) -> str:
+    """Return the Host header of a container's readiness probe."""
     headers = box.get("readinessProbe", {}).get("httpGet", {}).get("httpHeaders") or []
     return next((each["value"] for each in headers if each["name"] == "Host"), "")
 

@@ -1,9 +1,14 @@
-"""Follows Services and their endpoints to find the one through which applications write."""
+"""Chooses the Kubernetes Service through which applications write to a group of servers, for `chaosblink describe`.
+
+It follows each Service of the namespace to its pods, leaves out those for reading, and ranks the rest by where they
+lead (`Leads`). A pooler of the same installation is best, because applications probably use that.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import IntEnum
+from typing import NamedTuple
 
 from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
 from chaosblink.discovery.labels import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES, labels, selects
@@ -16,11 +21,24 @@ class Leads(IntEnum):
     """Where a Service leads; the best choice is first."""
 
     TO_THEIR_POOLER = 1
+    """A pooler with the labels of the servers' own installation."""
     TO_THE_LEADER = 2
     TO_A_POOLER = 3
+    """A pooler that may or may not belong to these servers."""
     TO_NO_POD = 4
+    """Nowhere at present, but it has the installation's labels."""
     TO_ALL = 5
+    """To every server, whatever its role."""
     TO_ONE = 6
+    """To one fixed server."""
+
+
+class _Way(NamedTuple):
+    """A port of a Service through which applications may write."""
+
+    leads: Leads
+    service: str
+    port: int
 
 
 GUESSES = {
@@ -35,11 +53,12 @@ def in_front(box: Json) -> bool:
     return bool(PROXY_OR_EXPORTER.search(f"{box['name']} {image_name(box.get('image', ''))}"))
 
 
-def way_in(found: PodGroup) -> tuple[str, str]:
+def best_service(found: PodGroup) -> tuple[str, str]:
     """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
     if not (ways := _best_first(found)):
         return "", ""
-    (leads, name, port), note = ways[0], GUESSES.get(ways[0][0], "")
+    leads, name, port = ways[0]
+    note = GUESSES.get(leads, "")
     if leads == Leads.TO_ALL and found.signs.if_service_leads_to_all and len(found.pods) > 1:
         note = found.signs.if_service_leads_to_all
     elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
@@ -51,9 +70,9 @@ def way_in(found: PodGroup) -> tuple[str, str]:
 def pooler_of(found: PodGroup) -> tuple[Json, list[Json]] | None:
     """Return the best Service and its pods, if it leads to a pooler."""
     ways = _best_first(found)
-    if not ways or ways[0][0] not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
+    if not ways or ways[0].leads not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
         return None
-    service = next(each for each in found.services if each["metadata"]["name"] == ways[0][1])
+    service = next(each for each in found.services if each["metadata"]["name"] == ways[0].service)
     return service, _reached(service, found)
 
 
@@ -62,11 +81,11 @@ def has_direct_way(found: PodGroup) -> bool:
     return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
 
 
-def pooling(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
+def pooler_container(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
     """Return the container of a pooler's pod to which its Service leads, and the port there."""
     wanted = _port(service, pod, ports)
     target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
-    boxes = list(filter(_pools, pod["spec"]["containers"]))
+    boxes = list(filter(_is_pooler, pod["spec"]["containers"]))
     for box in boxes:
         for port in box.get("ports") or []:
             if target in (port.get("name"), port["containerPort"]):
@@ -87,25 +106,26 @@ def login_page(found: PodGroup) -> tuple[str, str]:
     return "", ""
 
 
-def _best_first(found: PodGroup) -> list[tuple[Leads, str, int]]:
-    return sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
+def _best_first(found: PodGroup) -> list[_Way]:
+    return sorted(_ways(found), key=lambda way: (way.leads, not WRITES.search(way.service), way.service))
 
 
-def _ways(found: PodGroup) -> Iterator[tuple[Leads, str, int]]:
+def _ways(found: PodGroup) -> Iterator[_Way]:
+    """Yield each Service with a cluster IP that may take writes for these servers."""
     for service in found.services:
         name, spec = service["metadata"]["name"], service["spec"]
         if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
             continue
         reached = _reached(service, found)
         own = [pod for pod in reached if pod in found.pods]
-        poolers = [pod for pod in reached if not own and any(map(_pools, pod["spec"]["containers"]))]
+        poolers = [pod for pod in reached if not own and any(map(_is_pooler, pod["spec"]["containers"]))]
         if own and (port := _port(service, own[0], (found.port,))):
-            yield _among_servers(service, own, found), name, port
+            yield _Way(_among_servers(service, own, found), name, port)
         elif poolers and (port := _port(service, poolers[0], found.signs.pooler_ports)):
             if leads := _pooler(poolers[0], found):
-                yield leads, name, port
+                yield _Way(leads, name, port)
         elif not reached and _related(service, found) and (port := _port(service, found.pods[0], (found.port,))):
-            yield Leads.TO_NO_POD, name, port
+            yield _Way(Leads.TO_NO_POD, name, port)
 
 
 def _for_reads(service: Json) -> bool:
@@ -113,7 +133,7 @@ def _for_reads(service: Json) -> bool:
     return bool(READS.search(service["metadata"]["name"]) or set(roles) & set(FOLLOWERS))
 
 
-def _pools(box: Json) -> bool:
+def _is_pooler(box: Json) -> bool:
     return in_front(box) and "exporter" not in box["name"]
 
 
@@ -129,6 +149,7 @@ def _reached(service: Json, found: PodGroup) -> list[Json]:
 
 
 def _among_servers(service: Json, reached: list[Json], found: PodGroup) -> Leads:
+    """Return whether a Service that has `reached` these servers follows the leader, or leads to one or all."""
     selector = service["spec"].get("selector") or {}
     by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
     if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):

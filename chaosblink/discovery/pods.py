@@ -1,4 +1,11 @@
-"""`chaosblink describe`: a cluster's servers, however they were installed."""
+"""`chaosblink describe` for Kubernetes: finds a cluster's servers, and writes a first platform file for them.
+
+1. `servers` recognizes pods by their installer's labels or by their ports, and groups them by installation.
+2. `with_reasons_to_omit` picks one group of each kind, because a file has only one entry for a kind.
+3. `described` prints the entries as YAML. Guesses and the groups that were left out become comments.
+
+It only reads.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +22,14 @@ from chaosblink.discovery import pod_accounts as accounts
 from chaosblink.discovery import server_proposals
 from chaosblink.discovery.labels import labels, selects
 from chaosblink.discovery.pod_group import NamespaceObjects, PodGroup
-from chaosblink.discovery.pod_services import has_direct_way, in_front, login_page, pooler_of, pooling, way_in
+from chaosblink.discovery.pod_services import (
+    best_service,
+    has_direct_way,
+    in_front,
+    login_page,
+    pooler_container,
+    pooler_of,
+)
 from chaosblink.discovery.recognition import signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.label_selectors import selects as selector_selects
@@ -26,17 +40,17 @@ from chaosblink.platforms.kubernetes.listing import why_not_ready
 
 def described(api: Api) -> str:
     """Return the cluster's servers as YAML with comments; PlatformError if there are none. Changes nothing."""
-    found = servers(api)
-    if not found:
+    all_groups = servers(api)
+    if not all_groups:
         ports = ", ".join(map(str, _kinds_by_port(signs_by_kind())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
-    judged = list(with_reasons_to_omit(found))
-    for each, why in judged:
+    with_reasons = list(with_reasons_to_omit(all_groups))
+    for each, why in with_reasons:
         blank, title, *entry = _paragraph(each, why)
         lines += [blank, title, *_pending(api, each), *entry]
-    taken = {each.kind: each for each, why in judged if not why and each in found}
-    return "\n".join([*lines, *server_proposals.of_workloads(list(_beside(taken, found)), taken)])
+    taken = {each.kind: each for each, why in with_reasons if not why and each in all_groups}
+    return "\n".join([*lines, *server_proposals.of_workloads(list(_other_workloads(taken, all_groups)), taken)])
 
 
 def proposed_entry(group: PodGroup) -> dict[str, Any]:
@@ -52,11 +66,11 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
     entry["selector"], comments["selector"] = group.selector()
     if group.port != components.KNOWN[group.kind].port:
         entry["port"] = group.port
-    if len(boxes) > 1 and [each for each in boxes if group.port in _declared(each)] != [box]:
+    if len(boxes) > 1 and [each for each in boxes if group.port in _declared_ports(each)] != [box]:
         entry["container"] = box["name"]
     declared = components.entry_of(group.kind)
     if declared.has_service:
-        service, comments["service"] = way_in(group)
+        service, comments["service"] = best_service(group)
         entry |= {"service": service} if service else {}
     if declared.account_of:  # a pooler uses the account of its database
         return entry, comments
@@ -70,16 +84,19 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
     return entry, comments
 
 
-def with_reasons_to_omit(found: list[PodGroup]) -> Iterator[tuple[PodGroup, str]]:
-    """Yield all servers and their poolers, each with the reason to leave them out of the file, or with none."""
+def with_reasons_to_omit(all_groups: list[PodGroup]) -> Iterator[tuple[PodGroup, str]]:
+    """Yield each group and its pooler, with the reason to leave it out of the file; empty to keep it.
+
+    Of several groups of one kind, the one that can best fail over is kept.
+    """
     taken: dict[str, PodGroup] = {}
-    for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
-        yield each, (why := _left_out(each, proposed_entry(each), taken, found))
+    for each in sorted(all_groups, key=lambda each: (each.kind, -_can_fail_over(each, all_groups))):
+        yield each, (why := _why_left_out(each, proposed_entry(each), taken, all_groups))
         if not why:
             taken[each.kind] = each
             if each.signs.pooler and (pooler := _pooler(each)):
                 optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
-                yield pooler, optional or _left_out(pooler, proposed_entry(pooler), taken, found)
+                yield pooler, optional or _why_left_out(pooler, proposed_entry(pooler), taken, all_groups)
 
 
 def _pending(api: Api, one: PodGroup) -> Iterator[str]:
@@ -93,10 +110,10 @@ def _pending(api: Api, one: PodGroup) -> Iterator[str]:
         yield f"# {name} is Pending: {why}"
 
 
-def _beside(taken: dict[str, PodGroup], found: list[PodGroup]) -> Iterator[tuple[str, dict[str, Any]]]:
+def _other_workloads(taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield a name and an entry for each other workload in the namespaces of the described servers."""
     poolers = [pooler for each in taken.values() if each.signs.pooler and (pooler := _pooler(each))]
-    known = [pod for each in (*found, *poolers) for pod in each.pods]
+    known = [pod for each in (*all_groups, *poolers) for pod in each.pods]
     for namespace, near in {each.namespace: each for each in taken.values()}.items():
         by_owner = defaultdict(list)
         for pod in (pod for pod in near.around.pods if pod not in known):
@@ -112,11 +129,11 @@ def _beside(taken: dict[str, PodGroup], found: list[PodGroup]) -> Iterator[tuple
 def _paragraph(one: PodGroup, left_out: str) -> list[str]:
     """Return the lines of an entry, as comments if there is a reason to leave it out."""
     entry, notes = _entry_and_comments(one)
-    product = f" ({one.installer.name})" if one.installer.name else ""
+    installer = f" ({one.installer.name})" if one.installer.name else ""
     text = [f"{one.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
     if left_out:
         text = [f"# {line}" for line in (f"Left out, because {left_out}.", *text)]
-    return ["", f"# {one.owner}{product}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
+    return ["", f"# {one.owner}{installer}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
 
 
 def _pooler(servers: PodGroup) -> PodGroup | None:
@@ -124,44 +141,46 @@ def _pooler(servers: PodGroup) -> PodGroup | None:
     if not (behind := pooler_of(servers)):
         return None
     service, pods = behind
-    box, port = pooling(service, pods[0], servers.signs.pooler_ports)
+    box, port = pooler_container(service, pods[0], servers.signs.pooler_ports)
     owner = ", ".join(sorted(set(map(_owner, pods))))
     return PodGroup(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
 
 
 def _lines(key: str, value: Any, note: str) -> list[str]:
+    """Return one key of an entry as indented YAML, with a comment on its first line."""
     text = yaml.safe_dump([{key: value}], default_flow_style=False, width=10_000).removeprefix("- ").rstrip()
     first, *others = f"  {text}".splitlines()
     return [f"{first}  # {' '.join(note.split())}" if note else first, *others]
 
 
-def _left_out(one: PodGroup, entry: dict[str, Any], taken: dict[str, PodGroup], found: list[PodGroup]) -> str:
+def _why_left_out(one: PodGroup, entry: dict[str, Any], taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> str:
+    """Return why a group cannot go into the file; empty if it can. `taken` has the groups that are already in."""
     if one.kind in taken:
         return f"a file has only one {one.kind}"
     for watched in (each for each in taken.values() if components.KNOWN[each.kind].elected_by == one.kind):
-        if one not in _electors(watched, found):
+        if one not in _electors(watched, all_groups):
             return f"they watch another {components.KNOWN[watched.kind].title}"
     if not entry["selector"]:
         return "their pods share no label"
     if components.entry_of(one.kind).has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
-    has = [*entry, *(["secret"] if files_in_pod(entry) else [])]
-    if missing := [key for key in components.entry_of(one.kind).required() if key not in has]:
+    keys = [*entry, *(["secret"] if files_in_pod(entry) else [])]
+    if missing := [key for key in components.entry_of(one.kind).required() if key not in keys]:
         return f"you must add {' and '.join(missing)}"
     return ""
 
 
-def _electors(one: PodGroup, found: list[PodGroup]) -> list[PodGroup]:
-    """Return the servers that decide its failovers: in the same pods, or else in pods of their own in the namespace."""
+def _electors(one: PodGroup, all_groups: list[PodGroup]) -> list[PodGroup]:
+    """Return the groups that decide a group's failovers: in the same pods, or else in pods of their own."""
     kind = components.KNOWN[one.kind].elected_by
-    near = [each for each in found if each.kind == kind and each.namespace == one.namespace]
-    shared = [each.pods for each in found if each.kind == one.kind]
+    near = [each for each in all_groups if each.kind == kind and each.namespace == one.namespace]
+    shared = [each.pods for each in all_groups if each.kind == one.kind]
     return [each for each in near if each.pods == one.pods] or [each for each in near if each.pods not in shared]
 
 
-def _can_fail_over(one: PodGroup, found: list[PodGroup]) -> int:
+def _can_fail_over(one: PodGroup, all_groups: list[PodGroup]) -> int:
     """Return how many of the conditions for a failover these servers meet."""
-    return [len(one.pods) > 1, _electors(one, found) != []].count(True)
+    return [len(one.pods) > 1, _electors(one, all_groups) != []].count(True)
 
 
 def servers(api: Api) -> list[PodGroup]:
@@ -178,21 +197,25 @@ def servers_below(api: Api, root: str) -> list[PodGroup]:
     for pod in api.ask("list pods", f"{root}/pods")["items"]:
         if pod["status"].get("phase") in ("Pending", "Running"):
             pods[pod["metadata"]["namespace"]].append(pod)
-    found = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]
-    return sorted(found, key=lambda each: (each.kind, each.namespace, each.owner))
+    all_groups = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]
+    return sorted(all_groups, key=lambda each: (each.kind, each.namespace, each.owner))
 
 
 def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[PodGroup]:
+    """Yield the groups of servers among the pods of one namespace."""
+    # By kind, port, installer and installation: each pod, with its installer and its server's container.
     groups: dict[tuple[str, int, str, str], list[tuple[Json, Installer, str]]] = defaultdict(list)
     known = signs_by_kind()
-    products = [product for each in known.values() for product in each.installers if product.selector]
+    installers = [installer for each in known.values() for installer in each.installers if installer.selector]
     # A Node owns the control plane's pods.
     for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
-        product = next((each for each in products if selector_selects(each.selector, labels(pod))), UNKNOWN_INSTALLER)
-        installation = ",".join(labels(pod).get(key, "") for key in product.installation_labels) or _owner(pod)
+        installer = next(
+            (each for each in installers if selector_selects(each.selector, labels(pod))), UNKNOWN_INSTALLER
+        )
+        installation = ",".join(labels(pod).get(key, "") for key in installer.installation_labels) or _owner(pod)
         selecting = [each for each in services if selects(each, pod)]
-        for kind, port, container in _listeners(pod, product, selecting, known):
-            groups[kind, port, product.name, installation].append((pod, product, container))
+        for kind, port, container in _listeners(pod, installer, selecting, known):
+            groups[kind, port, installer.name, installation].append((pod, installer, container))
     if not groups:
         return
     slices = _optional(api, f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
@@ -200,8 +223,10 @@ def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Jso
     keys = None if secrets is None else {each["metadata"]["name"]: list(each.get("data") or {}) for each in secrets}
     around = NamespaceObjects(pods, slices or [], keys)
     for (kind, port, _, _), members in groups.items():
-        own, (_, product, container) = [member[0] for member in members], members[0]
-        yield PodGroup(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
+        own_pods = [pod for pod, _, _ in members]
+        _, installer, container = members[0]
+        owners = ", ".join(sorted(set(map(_owner, own_pods))))
+        yield PodGroup(kind, port, owners, own_pods, services, installer, container, around)
 
 
 def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
@@ -215,16 +240,16 @@ def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
 
 
 def _listeners(
-    pod: Json, product: Installer, services: list[Json], known: dict[str, Signs]
+    pod: Json, installer: Installer, services: list[Json], known: dict[str, Signs]
 ) -> list[tuple[str, int, str]]:
     """Return the kind, port and container of each server in a pod; `services` select the pod."""
     boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]
     targets = [port.get("targetPort", port["port"]) for each in services for port in each["spec"].get("ports") or []]
-    if product.kind and boxes:
-        box = next((each for each in boxes if set(product.ports) & set(_declared(each))), boxes[0])
+    if installer.kind and boxes:
+        box = next((each for each in boxes if set(installer.ports) & set(_declared_ports(each))), boxes[0])
         named = [port["containerPort"] for port in box.get("ports") or [] if port.get("name") in targets]
-        served = [port for port in product.ports if port in targets + named]
-        return [(product.kind, (served or product.ports)[0], box["name"])]
+        served = [port for port in installer.ports if port in targets + named]
+        return [(installer.kind, (served or installer.ports)[0], box["name"])]
     by_port = _kinds_by_port(known)
     by_name = {name: kind for kind, each in known.items() for name in each.port_names}
 
@@ -234,18 +259,20 @@ def _listeners(
         return {kind: number for number, name in ports if (kind := by_port.get(number) or by_name.get(name))}
 
     servers = [box for box in boxes if len(kinds(box)) == 1]  # a proxy has several
-    found = [(kind, port, box["name"]) for box in servers for kind, port in kinds(box).items()]
+    listeners = [(kind, port, box["name"]) for box in servers for kind, port in kinds(box).items()]
+    # A lone container that declares no known port is recognized by the port to which its Service leads.
     reached = set(targets) & set(by_port)
     if len(boxes) == 1 and len(reached) == 1 and not any(map(kinds, pod["spec"]["containers"])):
-        found += [(by_port[port], port, boxes[0]["name"]) for port in reached]
-    return found
+        listeners += [(by_port[port], port, boxes[0]["name"]) for port in reached]
+    return listeners
 
 
 def _kinds_by_port(known: dict[str, Signs]) -> dict[int, str]:
     return {port: kind for kind, each in known.items() for port in each.ports}
 
 
-def _declared(box: Json) -> list[int]:
+def _declared_ports(box: Json) -> list[int]:
+    """Return the ports that a container declares."""
     return [port["containerPort"] for port in box.get("ports") or []]
 
 

@@ -1,4 +1,9 @@
-"""What `describe` proposes for `servers`: the containers or pods beside the stores."""
+"""Writes the key `servers` of a platform file for `chaosblink describe`.
+
+That key lists the containers or pods that run beside the stores, such as proxies and applications. We know nothing
+about them, but can take each away to see whether it is a single point of failure. `kinds` are the stores in the file,
+whose names these entries must not reuse.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ def of_workloads(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[st
 
 
 def _lines(entries: list[tuple[str, dict[str, Any]]], kinds: Collection[str]) -> list[str]:
+    """Return the YAML for these entries, each under a valid and unique form of its name."""
     named: dict[str, dict[str, Any]] = {}
     for wanted, entry in entries:
         name = re.sub(r"[^a-z0-9]+", "-", wanted.lower()).strip("-")[:30]

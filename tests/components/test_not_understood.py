@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.components.questions import Answer
 from chaosblink.components.rules import TAKEOVER, NotUnderstood, Rule, Step, Successor, not_understood
-from chaosblink.conformance import live
+from chaosblink.conformance.rule_outcome import apply_rule
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import readiness as in_a_round
 from chaosblink.platforms.file import platform_file
@@ -31,7 +31,7 @@ def readiness(*said, off=None):
         is_endpoint=False,
         component=SimpleNamespace(leading=""),
     )
-    result = replace(live._judged(rule, [servers], (), off or {}), store="db")
+    result = replace(apply_rule(rule, [servers], (), off or {}), store="db")
     return Readiness([result], ["db1"], "", datetime.datetime.now().astimezone(), 1.0)
 
 

@@ -1,4 +1,9 @@
-"""Finds the addresses inside the cluster that containers are told to connect to."""
+"""Finds the addresses inside the cluster that a chart's containers are told to connect to.
+
+The chart rules use them to check that each address leads to a Service, and that it follows a store's leader. We do not
+know the applications, so this is a heuristic: it collects keys and values from variables, arguments and mounted files,
+and keeps those that look like a host in the cluster.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +20,18 @@ from chaosblink.system.text_files import FileError
 from chaosblink.system.yaml_files import kubernetes_documents
 
 _HOST = re.compile(r"([a-z][a-z0-9-]{0,62}(?:\.[a-z0-9-]{1,63}){0,6})\.?(?::([0-9]{1,5}))?")
+"""A DNS name, and its optional port."""
 _URL = re.compile(r"(?<![\w+])([a-z][a-z0-9+]{0,30})://([^\s\"']+)")
 _NAMES_A_HOST = re.compile(r"(?i)(host(name)?s?|addr(ess|esses|s)?|server|endpoints?|url|uri|nodes)$")
+"""The keys whose value is a host."""
 _NAMES_ITSELF = re.compile("(?i)listen|bind|advertis|announc|allow|trusted|external_?domain|proxy|inject")
+"""The keys whose host is no destination, such as an address to listen on."""
 _SETTING = re.compile(r"""(?<![\w.-])([\w.-]{1,80})["']?[ \t]*[=:][ \t]*["']?([^\s"';]+)""")
+"""`key=value` or `key: value`."""
 _OPTION = re.compile(r"""(?:(\w[\w-]{0,30}) -h|(?<!\S)--([\w.-]{1,80})) ["']?([^\s"';]+)""")
+"""`tool -h value` or `--option value`."""
 _NO_HOSTS = ("localhost", "true", "false", "yes", "no", "on", "off", "none", "null", "auto")
+"""Single words that are no Service."""
 
 
 @dataclass(frozen=True)
@@ -32,6 +43,7 @@ class Address:
     service: str
     namespace: str
     pod: str
+    """The pod, if the host names a single one, as in `db-0.db-headless`."""
     port: int
     kind: str
     """The kind of server that its port, scheme, key or name suggests."""
@@ -43,10 +55,11 @@ class Address:
         return ".".join(filter(None, (self.pod, self.service, self.namespace)))
 
     def found_in(self, release: Release) -> Object | None:
+        """Return the Service that it names, if the release has that."""
         return release.find("Service", self.namespace, self.service)
 
     def servers(self, release: Release) -> list[Container]:
-        """Return the servers that answer there."""
+        """Return the server containers that its Service leads to at its port."""
         service = self.found_in(release)
         boxes = [box for pods in (release.behind(service) if service else ()) for box in pods.containers if box.kind]
         ports = mappings_at(service.spec, "ports") if service else []
@@ -59,17 +72,21 @@ class Address:
 def spreads_over(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
     selector = texts_at(service.spec, "selector").items()
-    whole = [pods for pods in release.behind(service) if selector <= pods.labels.items()]
-    return sum(pods.replicas for pods in whole if any(box.kind == kind for box in pods.containers))
+    unfiltered = [pods for pods in release.behind(service) if selector <= pods.labels.items()]
+    return sum(pods.replicas for pods in unfiltered if any(box.kind == kind for box in pods.containers))
 
 
 def nearest_service(release: Release, address: Address) -> Object | None:
     """Return the Service that a missing one was probably meant to be."""
     services = release.every("Service")
-    if same := [one for one in services if one.name == address.service or one.name.endswith(f"-{address.service}")]:
-        return same[0]
-    ours = {box.workload for box in release.of_kind(address.kind)}
-    leading = [one for one in services if ours & set(release.behind(one)) and one.spec.get("clusterIP") != "None"]
+    if same_name := [
+        one for one in services if one.name == address.service or one.name.endswith(f"-{address.service}")
+    ]:
+        return same_name[0]
+    of_its_kind = {box.workload for box in release.of_kind(address.kind)}
+    leading = [
+        one for one in services if of_its_kind & set(release.behind(one)) and one.spec.get("clusterIP") != "None"
+    ]
     return max(leading, key=lambda one: SequenceMatcher(None, one.name, address.service).ratio(), default=None)
 
 
@@ -84,24 +101,33 @@ def of_workload(pods: Workload, words: Mapping[str, str]) -> list[Address]:
 
 
 def in_settings(settings: dict[str, str], release: Release, home: str, words: Mapping[str, str]) -> Iterator[Address]:
-    """Yield the addresses in settings by key. `words` has a pattern for the schemes and keys of each kind of server."""
-    by_port = {port: kind for kind, its in known_signs().items() for port in its.ports}
+    """Yield the addresses in the settings of a pod that runs in the namespace `home`.
+
+    `words` has a pattern for each kind of server, which recognizes it in a URL's scheme, a key or a host's name.
+    """
+    kind_by_port = {port: kind for kind, signs in known_signs().items() for port in signs.ports}
     for key, value in settings.items():
         if _NAMES_ITSELF.search(key):
             continue
         for scheme, hosts in _host_lists(key, value):
-            beside = settings.get(re.sub("(?i)host(name)?$", _as_port, key), "")
             for match in filter(None, map(_HOST.fullmatch, hosts)):
-                port = int(match[2] or (beside if re.fullmatch("[0-9]{1,5}", beside) else 0))
-                hints = scheme, key, "" if scheme or port else match[1]
-                said = [kind for hint in hints for kind, pattern in words.items() if re.search(pattern, hint)]
-                kind = by_port.get(port) or next(iter(said), "")
-                if (scheme or kind or _NAMES_A_HOST.search(key)) and (place := _place(match[1], release, home)):
-                    yield Address(key.partition("\0")[2] or key, *place, port, kind, scheme, len(hosts) == 1)
+                host, port = match[1], int(match[2] or _port_beside(key, settings))
+                hints = scheme, key, "" if scheme or port else host
+                hinted = (kind for hint in hints for kind, pattern in words.items() if re.search(pattern, hint))
+                kind = kind_by_port.get(port) or next(hinted, "")
+                if (scheme or kind or _NAMES_A_HOST.search(key)) and (place := _place(host, release, home)):
+                    shown_key = key.partition("\0")[2] or key
+                    yield Address(shown_key, *place, port, kind, scheme, is_alone=len(hosts) == 1)
 
 
-def _as_port(host: re.Match[str]) -> str:
-    return "PORT" if host[0].isupper() else "Port" if host[0][0] == "H" else "port"
+def _port_beside(host_key: str, settings: dict[str, str]) -> int:
+    """Return the value of `DB_PORT` for a key such as `DB_HOST`; 0 if there is none."""
+
+    def in_same_case(host: re.Match[str]) -> str:
+        return "PORT" if host[0].isupper() else "Port" if host[0][0] == "H" else "port"
+
+    port = settings.get(re.sub("(?i)host(name)?$", in_same_case, host_key), "")
+    return int(port) if re.fullmatch("[0-9]{1,5}", port) else 0
 
 
 def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
@@ -134,7 +160,10 @@ def _place(host: str, release: Release, home: str) -> tuple[str, str, str] | Non
 
 
 def _settings(box: Container) -> Iterator[tuple[str, str]]:
-    """Yield keys and values. A prefix that ends in a zero byte keeps equal keys apart."""
+    """Yield a container's settings as keys and values.
+
+    One key may occur in several places. So it gets a unique prefix that ends in a zero byte, which is not shown.
+    """
     yield from ((name, value.text) for name, value in box.variables.items() if value.text)
     command = " ".join(box.words)
     for index, (tool, option, value) in enumerate(_OPTION.findall(command)):
@@ -149,6 +178,7 @@ def _settings(box: Container) -> Iterator[tuple[str, str]]:
 
 
 def _in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
+    """Yield the settings of a file: every value of YAML or JSON, and otherwise the lines that name a host."""
     if not re.search("yaml|yml|json", name):
         yield from _in_lines(name, content)
         return

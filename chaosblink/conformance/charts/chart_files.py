@@ -1,4 +1,8 @@
-"""Reads a chart's own files, from a folder or an archive: its defaults and those of its sub-charts."""
+"""Reads a Helm chart's own files, from a folder or an archive.
+
+The rule about unused values needs the defaults of the chart and of its sub-charts. Error messages need the text of its
+templates, to tell the chart's own words from the user's secrets.
+"""
 
 from __future__ import annotations
 
@@ -17,24 +21,26 @@ _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templ
 
 @dataclass(frozen=True, repr=False)
 class ChartFiles:
-    """A chart that Helm has already loaded, so its size and form are sound."""
+    """The relevant files of a chart. Helm has loaded it before, so its size and form are sound."""
 
     files: dict[str, bytes]
+    """The contents by their paths within the chart."""
 
     @classmethod
     def read(cls, path: Path) -> ChartFiles:
         if not path.is_dir():
             return cls(_unpacked(path.read_bytes()))
-        found = (
+        paths = (
             [file for file in path.iterdir() if file.is_file()] + _below(path / "templates") + _below(path / "charts")
         )
-        names = {file.relative_to(path).as_posix(): file for file in found}
+        names = {file.relative_to(path).as_posix(): file for file in paths}
         return cls({name: file.read_bytes() for name, file in names.items() if _WANTED.search(name)})
 
     def text(self, name: str) -> str:
         return self.files.get(name, b"").decode("utf-8-sig", "replace")
 
     def data(self, name: str) -> dict[str, Any]:
+        """Return the mapping in a YAML file; an empty one if the chart lacks the file."""
         return next((mapping_at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
 
     @property

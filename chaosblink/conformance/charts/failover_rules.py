@@ -1,4 +1,11 @@
-"""Will it fail over? The rules that hold for any product: placement, budgets, policies and the clients' addresses."""
+"""The chart rules that predict a failover for any product: placement, disruption budgets and network policies.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a workload that it has examined, a `Violation`
+for a problem, and `Undecided` if the manifests do not tell. `release.repair` returns the Helm values that would fix a
+violation in a chart that we know. A container's `kind` is the server that it runs, or empty.
+
+The products' own rules also use `electors_of` and `misdirected`.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +33,7 @@ from chaosblink.recording.chart_results import FAIL_OVER
 
 _NODE = "kubernetes.io/hostname"
 _ONLY_READS = re.compile(r"(?i)read|replica|slave|standby|(^|[_.-])ro([_.-]|$)|exporter|metrics|isready|-cli")
+"""Keys whose address is only for reading, and so need not lead to the leader."""
 _OTHER_STORES = (
     "mysql|mariadb(-galera)?|mongo(db)?|percona-.*|cockroach|cassandra|clickhouse(-server)?|mssql/server|dragonfly"
     "|elasticsearch|opensearch|etcd|consul|zookeeper"
@@ -43,7 +51,7 @@ _RUNS_NO_SERVERS = re.compile(
 """The API groups of operators that create no database. Any other operator may."""
 
 
-def _redundant(release: ChartRelease) -> list[Workload]:
+def _replicated_workloads(release: ChartRelease) -> list[Workload]:
     """Return the workloads with several servers. An operator places and protects its own."""
     found = dict.fromkeys(box.workload for box in release.servers)
     return [pods for pods in found if pods.replicas > 1 and not pods.operated and pods.object.kind != "DaemonSet"]
@@ -57,6 +65,7 @@ def _redundant(release: ChartRelease) -> list[Workload]:
     fix="test it on a cluster, and turn this rule off",
 )
 def stores(release: ChartRelease) -> ChartFindings:
+    """Name the databases that no rule can judge, so that a clean result does not hide them."""
     for one in (one for one in release.foreign if not _RUNS_NO_SERVERS.fullmatch(one.group)):
         yield Undecided(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
     unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
@@ -84,7 +93,7 @@ def _is_a_store(box: Container, images: str) -> bool:
     fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
 )
 def placement(release: ChartRelease) -> ChartFindings:
-    for pods in _redundant(release):
+    for pods in _replicated_workloads(release):
         if not any(_has_peers(box.kind) for box in pods.containers if box.kind):
             continue
         yield HOLDS
@@ -122,24 +131,27 @@ def _has_peers(kind: str) -> bool:
 )
 def budgets(release: ChartRelease) -> ChartFindings:
     voting = {kind for product in release.products for kind in product.need_a_majority}
-    for pods in _redundant(release):
+    for pods in _replicated_workloads(release):
         yield HOLDS
         values = release.repair(pods, "chart-budgets")
-        found = pods.selected_by("PodDisruptionBudget", "selector")
-        if not found:
+        selecting = pods.selected_by("PodDisruptionBudget", "selector")
+        if not selecting:
             yield Violation(f"{pods} has no disruption budget", values=values, about=pods)
             continue
-        selector = mapping_at(found[0].spec, "selector")
-        near = [one for one in release.workloads if one.namespace == pods.namespace and not one.is_job]
-        covered = sum(one.replicas for one in near if one.may_match(selector))
+        selector = mapping_at(selecting[0].spec, "selector")
+        neighbours = [one for one in release.workloads if one.namespace == pods.namespace and not one.is_job]
+        covered = sum(one.replicas for one in neighbours if one.may_match(selector))
+        # Servers that vote need their majority. Of any others, one is enough.
         votes = any(box.kind in voting for box in pods.containers) and pods.replicas > 2
         spare = (pods.replicas - 1) // 2 if votes else covered - 1
-        if (evicted := _may_evict(found[0], covered)) > spare:
-            why = f"the {found[0]} lets {evicted} of the {pods.replicas} pods of {pods} go at once"
+        if (evicted := _may_evict(selecting[0], covered)) > spare:
+            why = f"the {selecting[0]} lets {evicted} of the {pods.replicas} pods of {pods} go at once"
             yield Violation(why, "allow only one unavailable pod", values, pods)
 
 
 def _may_evict(budget: Object, pods: int) -> int:
+    """Return how many of so many pods a PodDisruptionBudget lets a drain evict at once."""
+
     def count(key: str) -> int:
         share = re.fullmatch("([0-9]{1,3})%", text_at(budget.spec, key))
         return math.ceil(pods * int(share[1]) / 100) if share else int_at(budget.spec, key)
@@ -158,7 +170,7 @@ def policies(release: ChartRelease) -> ChartFindings:
     for source, target, port in _connections(release) if release.every("NetworkPolicy") else ():
         yield HOLDS
         for pods, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
-            applying = [one for one in pods.selected_by("NetworkPolicy", "podSelector") if _limits(one, side)]
+            applying = [one for one in pods.selected_by("NetworkPolicy", "podSelector") if _restricts(one, side)]
             if applying and not any(_admits(one, side, peer, target, port) for one in applying):
                 whom = "each other" if source is target.workload else target
                 why = f"the {applying[0]} keeps the pods of {source} from reaching {whom} on port {port}"
@@ -166,6 +178,10 @@ def policies(release: ChartRelease) -> ChartFindings:
 
 
 def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, int]]:
+    """Yield each connection that must be allowed, as its source, its target and the port.
+
+    First come those between a store's servers and from their failover managers, then those from clients.
+    """
     peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
     for kind in dict.fromkeys(box.kind for box in release.servers):
         elector = components.KNOWN[kind].elected_by
@@ -181,19 +197,21 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
 
 def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:
     """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
-    near = [box for box in release.of_kind(kind) if box.workload.namespace == servers[0].workload.namespace]
-    inside = [box for box in near if any(box.workload is one.workload for one in servers)]
-    apart = [box for box in near if all(one.kind in ("", kind) for one in box.workload.containers)]
-    return inside or [box for box in apart if box.workload.object.chart == servers[0].workload.object.chart]
+    in_namespace = [box for box in release.of_kind(kind) if box.workload.namespace == servers[0].workload.namespace]
+    sidecars = [box for box in in_namespace if any(box.workload is one.workload for one in servers)]
+    standalone = [box for box in in_namespace if all(one.kind in ("", kind) for one in box.workload.containers)]
+    return sidecars or [box for box in standalone if box.workload.object.chart == servers[0].workload.object.chart]
 
 
-def _limits(policy: Object, side: str) -> bool:
+def _restricts(policy: Object, side: str) -> bool:
+    """Return whether a NetworkPolicy restricts a side, which is `Ingress` or `Egress`."""
     return side in (
         list_at(policy.spec, "policyTypes") or ["Ingress", "Egress" if mappings_at(policy.spec, "egress") else ""]
     )
 
 
 def _admits(policy: Object, side: str, peer: Workload, target: Container, port: int) -> bool:
+    """Return whether one of a policy's rules for a side allows this peer and the target's port."""
     for one in mappings_at(policy.spec, side.lower()):
         ports, peers = mappings_at(one, "ports"), mappings_at(one, "from" if side == "Ingress" else "to")
         has_port = not ports or any(_is_port(entry, port, target.ports.get(port, "")) for entry in ports)
@@ -212,17 +230,17 @@ def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
     """Return whether an entry may select a workload. Addresses and a namespace's own labels are not known."""
     if entry.get("ipBlock"):
         return True
-    is_there = peer.namespace == policy.namespace
+    is_in_namespace = peer.namespace == policy.namespace
     if entry.get("namespaceSelector") is not None:
         selector = mapping_at(entry, "namespaceSelector")
         labels = texts_at(selector, "matchLabels") | {"kubernetes.io/metadata.name": peer.namespace}
         terms = [term for term in mappings_at(selector, "matchExpressions") if text_at(term, "key") in labels]
-        is_there = matches(selector | {"matchExpressions": terms}, labels)
-    return is_there and peer.may_match(mapping_at(entry, "podSelector"))
+        is_in_namespace = matches(selector | {"matchExpressions": terms}, labels)
+    return is_in_namespace and peer.may_match(mapping_at(entry, "podSelector"))
 
 
 def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Workload, Violation | None]]:
-    """Yield each client of a kind of server, and a finding if its address does not follow the leader."""
+    """Yield each client of a kind of server, with a violation if its address does not follow the leader."""
     for pods, addresses in release.addresses.items():
         if any(box.kind == kind for box in pods.containers) or all(box.is_in_front for box in pods.containers):
             continue
@@ -233,6 +251,7 @@ def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Wo
 
 
 def _not_the_leader(release: ChartRelease, address: Address, server: Container) -> str:
+    """Return the end of a sentence that says why an address does not follow the leader; empty if it may."""
     service = address.found_in(release)
     if not service or server.workload.replicas < 2:
         return ""

@@ -13,7 +13,9 @@ from chaosblink.system.helm import error_line
 from chaosblink.system.redaction import LEFT_OUT
 
 TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
+"""The path of a template, and its optional line number."""
 _PLACE = re.compile(rf"({TEMPLATE.pattern}[:,]?|(?<=\bline )\d{{1,5}}:)$")
+"""A word that only says where the error is."""
 _HELMS_WORDS = re.findall(
     r"\S+",
     """- {} {}; a additional allowed an anchor and are args array associated at be block bool boolean but calling can
@@ -26,6 +28,7 @@ _HELMS_WORDS = re.findall(
     struct t template that the this to token tpl type types unexpected unknown unmarshal unmarshaling unsupported
     validation value values want while with wrong yaml""",
 )
+"""The words of the messages of Helm, Go's templates and YAML, which are always safe to show."""
 
 
 def reason(errors: str) -> str:
@@ -34,20 +37,23 @@ def reason(errors: str) -> str:
 
 
 def cause(line: str, source: str, values: Iterable[str]) -> str:
-    """Reduce Helm's chain of calls to the template that fails and the last cause. `source` is the chart's own text."""
-    short = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)
-    places = TEMPLATE.findall(short)
+    """Reduce Helm's chain of calls to the template that fails and the last cause.
+
+    `source` is the text of the chart's templates, and `values` are the user's values, which must not be shown.
+    """
+    message = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)
+    places = TEMPLATE.findall(message)
     if not places:
-        return _without_values(short, source, values)
+        return _without_values(message, source, values)
     (first, number), (last, _) = places[0], places[-1]
-    if "error calling tpl" in short and re.search(r'function "\w+" not defined', short):
-        keys = [key for key in re.findall(r"\.Values\.([\w.]+)", short) if key in source] or ["a value"]
+    if "error calling tpl" in message and re.search(r'function "\w+" not defined', message):
+        keys = [key for key in re.findall(r"\.Values\.([\w.]+)", message) if key in source] or ["a value"]
         advice = "escape its braces as {{`...`}}"
         return f"{first}{number}: {keys[0]} goes through `tpl`, which lacks one of its functions; {advice}"
-    *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', short)
+    *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', message)
     end = _without_values(end, source, values)
-    chart, lender = (place.partition("/templates/")[0] for place in (first, last))
-    if not (lender.startswith(chart) or chart.startswith(lender) or lender.count("/charts/") < 2):
+    chart, helpers_chart = (place.partition("/templates/")[0] for place in (first, last))
+    if not (helpers_chart.startswith(chart) or chart.startswith(helpers_chart) or helpers_chart.count("/charts/") < 2):
         return f"{first}{number}: it gets the helper in {last}, which overrides its own of the same name: {end}"
     return f"{first}{number}: {end}"
 

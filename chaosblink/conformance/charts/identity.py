@@ -1,4 +1,8 @@
-"""Identifies a chart with its values, records that in a run, and compares it with what a signature names."""
+"""Fingerprints a Helm chart with its values, so that a signed run proves which release it has tested.
+
+`identify` computes the digests, and `record` stores them in a run. Before a deployment, `differences` compares the
+chart at hand with the one that the run's signature names.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +32,7 @@ _LEFT_OUT = re.compile(r"(charts/[^/]+/)*(Chart\.lock|(\.git|reports)/.*)")
 """The files that are not in a chart's digest."""
 _DIGEST = re.compile("sha256:[0-9a-f]{64}")
 _SHOWN = len("scrypt:") + 12
+"""How many characters of a digest the report shows."""
 
 
 @dataclass(frozen=True)
@@ -78,14 +83,14 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
 
 def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
     """Return the images of the containers that have started."""
-    found = set()
+    images = set()
     for pod in pods:
         for containers, statuses in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
             ids = {text_at(one, "name"): text_at(one, "imageID") for one in mappings_at(pod, "status", statuses)}
             for container in mappings_at(pod, "spec", containers):
                 if digest := _DIGEST.search(ids.get(text_at(container, "name"), "")):
-                    found.add(RanImage(text_at(container, "image"), digest[0]))
-    return sorted(found)
+                    images.add(RanImage(text_at(container, "image"), digest[0]))
+    return sorted(images)
 
 
 def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]) -> None:
@@ -114,23 +119,27 @@ def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterab
 
 
 def _tested(identity: ChartIdentity, servers: str) -> str:
+    """Return the report's sentence about the chart, which admits it if the identity server was only our stand-in."""
     chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
     return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 
 
 def _files_of(archive: bytes) -> list[tuple[str, str]]:
     """Return the names and checksums in a packaged chart. A sub-chart that is both a folder and packed counts twice."""
-    found = []
+    checksums = []
     with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
         for member in packed:
             name = member.name.partition("/")[2]
             if not _LEFT_OUT.fullmatch(name) and (file := packed.extractfile(member)):
-                found.append((name, hashlib.sha256(file.read()).hexdigest()))
-    return sorted(found)
+                checksums.append((name, hashlib.sha256(file.read()).hexdigest()))
+    return sorted(checksums)
 
 
 def _values_of(renderer: Renderer) -> list[Any]:
-    """Return the values as Helm reads them, which is not as Python does for `089` or `y`."""
+    """Return the values as Helm reads them, which differs from Python for `089` or `y`.
+
+    Only the empty ones come from the files, because some versions of Helm do not print those.
+    """
     empty = [pair for pair in objects.flattened(renderer.as_helm_reads()) if pair[1] in (None, {})]
     others = [pair for pair in objects.flattened(renderer.printed_values()) if pair[1] not in (None, {})]
     return sorted(empty + others, key=lambda pair: pair[0])

@@ -1,4 +1,8 @@
-"""Reads Kubernetes objects from rendered manifests. Their fields may have any type, so access goes through `at`."""
+"""Reads Kubernetes objects from rendered manifests, for the chart rules.
+
+No API server has validated these objects, so a field may be missing or have any type. The functions `..._at` follow a
+path of keys, and return an empty value instead of raising.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ from chaosblink.system.yaml_files import kubernetes_documents
 
 MOST_BYTES = 20 * 2**20
 MOST_OBJECTS = 5000
+"""These limits keep a huge input from exhausting memory or time."""
 STANDARD_INPUT = "standard input"
+_SOURCE = "# Source: "
+"""Helm prints this comment, with a template's path, before the objects of that template."""
 _SUFFIXES = (".yaml", ".yml", ".json")
 
 
@@ -55,6 +62,7 @@ def int_at(data: Any, *keys: str, default: int = 0) -> int:
 
 
 def as_text(value: Any) -> str:
+    """Return a value as text, with `true` and `false` as YAML writes them."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
@@ -74,10 +82,10 @@ def nested(path: tuple[str, ...], value: Any) -> Any:
 
 def merged(lower: Mapping[str, Any], upper: Mapping[str, Any]) -> dict[str, Any]:
     """Merge two sets of values as Helm does: mappings key by key, and anything else by replacement."""
-    found = dict(lower)
+    result = dict(lower)
     for key, value in upper.items():
-        found[key] = merged(mapping_at(found, key), value) if isinstance(value, dict) else value
-    return found
+        result[key] = merged(mapping_at(result, key), value) if isinstance(value, dict) else value
+    return result
 
 
 def matches(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
@@ -98,6 +106,7 @@ class Object:
     source: str = ""
     """The template that Helm made it from, such as `shop/charts/cache/templates/service.yaml`."""
     default_namespace: str = "default"
+    """Where it is installed if it names no namespace."""
 
     def __post_init__(self) -> None:
         self.kind, self.name = text_at(self.data, "kind"), text_at(self.data, "metadata", "name")
@@ -127,32 +136,36 @@ class Object:
 def parse(content: str, name: str) -> list[Object]:
     """Return the objects in a text; PlatformError if it is no valid YAML or too large."""
     _check_size(len(content), name)
-    marks = [(line, row[10:].strip()) for line, row in enumerate(content.split("\n")) if row.startswith("# Source: ")]
-    found: list[Object] = []
+    sources = [
+        (line, row.removeprefix(_SOURCE).strip())
+        for line, row in enumerate(content.split("\n"))
+        if row.startswith(_SOURCE)
+    ]
+    objects: list[Object] = []
     for node, data in kubernetes_documents(content, name):
-        before = bisect_right(marks, node.start_mark.line, key=lambda mark: mark[0])
+        before = bisect_right(sources, node.start_mark.line, key=lambda mark: mark[0])
         for one in mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]:
             if text_at(one, "kind") and text_at(one, "apiVersion"):
-                found.append(Object(one, marks[before - 1][1] if before else ""))
-    return found
+                objects.append(Object(one, sources[before - 1][1] if before else ""))
+    return objects
 
 
 def read(source: str) -> list[Object]:
     """Return the objects in a file, a folder with its subfolders, or with `-` the standard input."""
     if source == "-":
-        found = parse(sys.stdin.buffer.read(MOST_BYTES + 1).decode("utf-8-sig", "replace"), STANDARD_INPUT)
+        objects = parse(sys.stdin.buffer.read(MOST_BYTES + 1).decode("utf-8-sig", "replace"), STANDARD_INPUT)
     elif (path := Path(source)).is_dir():
         if (path / "Chart.yaml").exists():
             raise PlatformError(f"{path} is a chart; name it with --chart")
         files = [file for file in sorted(path.rglob("*")) if file.suffix in _SUFFIXES and file.is_file()]
         _check_size(sum(file.stat().st_size for file in files), source)
-        found = [one for file in files for one in parse(read_text(file), str(file))]
+        objects = [one for file in files for one in parse(read_text(file), str(file))]
     else:
-        found = parse(limited_text(path), source)
-    if not found:
+        objects = parse(limited_text(path), source)
+    if not objects:
         name = STANDARD_INPUT if source == "-" else source
         raise PlatformError(f"{name} holds no Kubernetes object; check the command that renders the manifests")
-    return found
+    return objects
 
 
 def limited_text(path: Path) -> str:

@@ -1,4 +1,8 @@
-"""Learns which values have an effect, by changing them, rendering again and comparing."""
+"""Learns which Helm values have an effect, by changing them, rendering the chart again and comparing.
+
+A render takes time, and a chart may have hundreds of values. So a whole group of values is changed at once, and split
+only if the render differs.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,9 @@ from chaosblink.conformance.charts.objects import merged, nested
 from chaosblink.conformance.charts.renderer import Renderer
 
 Key = tuple[str, ...]
+"""The path of a value, such as `("db", "replicaCount")`."""
 MOST_RENDERS = 400
+"""The limit for one chart. Values that are still undecided then are reported as not tried."""
 
 
 class Prober:
@@ -22,12 +28,14 @@ class Prober:
 
     def __init__(self, renderer: Renderer, given: dict[str, Any]) -> None:
         self._renderer, self._given, self.renders = renderer, given, 0
+        # A chart may print the time: as a date, as 14 digits, or in seconds since 1970.
         self._clock = re.compile(
             rf"\d{{4}}-\d\d-\d\d[ T]\d\d:[\d:.]+( \S+ \w+ m=\S+)?|\b(20\d{{12}}|{int(time.time()) // 10**5}\d{{5}})\b"
         )
         renderer.skip_schema()  # a changed value must not fail for its form
         first, *others = [self._lines(one or "") for one in self._render_each([{}, {}, {}])]
         self.is_repeatable = len(first) > 1 and all(len(one) == len(first) for one in others)
+        """Whether equal values give renders of equal length. Otherwise, lines cannot be compared."""
         self._length, self._objects = len(first), first.count("---")
         same = zip(first, *others, strict=False)
         self._stable = {index: lines[0] for index, lines in enumerate(same) if len(set(lines)) == 1}
@@ -36,6 +44,8 @@ class Prober:
         return self._clock.sub("", manifests).split("\n")
 
     def _render_each(self, changes: list[Mapping[Key, Any]]) -> list[str | None]:
+        """Render once for each set of changes. The result is None where the chart refuses them."""
+
         def render(change: Mapping[Key, Any]) -> str | None:
             values = self._given
             for key, value in change.items():
@@ -51,10 +61,11 @@ class Prober:
         return len(lines) == self._length and all(lines[index] == line for index, line in self._stable.items())
 
     def without_effect(self, changes: Mapping[Key, Any], groups: Iterable[list[Key]]) -> tuple[set[Key], set[Key]]:
-        """Return the keys whose change leaves the render as it is, and those for which the renders did not suffice.
+        """Return the keys whose change leaves the render as it is, and those left untried at the limit.
 
-        A group is changed at once, and split only if the render differs. A text that shows up in it needs no split,
-        unless other objects show up too: then another change of the group may have turned on its template.
+        `changes` has a new value for each key, and `groups` are the first sets to try. A new text that shows up in the
+        render has proved its effect, and leaves its group. That does not hold if the number of objects has changed:
+        then another change of the group may have turned on its template.
         """
         idle, waiting = set[Key](), [group for group in groups if group]
         while waiting and (left := MOST_RENDERS - self.renders) > 0:
@@ -66,43 +77,46 @@ class Prober:
                 elif len(group) > 1:
                     is_alike = manifests and manifests.split("\n").count("---") == self._objects
                     rest = [key for key in group if not (is_alike and _shows(changes[key], manifests or ""))]
-                    waiting += split(rest) if len(rest) == len(group) else [rest] if rest else []
+                    if len(rest) == len(group):
+                        waiting += split(rest)
+                    elif rest:
+                        waiting.append(rest)
         return idle, {key for group in waiting for key in group}
 
     def only_together(self, changes: Mapping[Key, Any]) -> set[Key]:
-        """Return the keys whose changes have an effect together, as when a template joins them with `or`.
+        """Return the keys whose changes have no effect alone, but together, as in a template's `or`.
 
-        Changes are piled up for as long as the render stays the same. That blames only the last of several, so the
-        blamed ones go first in the next round.
+        Changes are accumulated for as long as the render stays the same. That finds only the last one of such a set, so
+        the search repeats with the known ones first, until it finds no more.
         """
-        blamed: list[Key] = []
+        effective: list[Key] = []
         while True:
-            piled, before = dict[Key, Any](), len(blamed)
-            waiting = [[key] for key in reversed(blamed)] + [[key for key in changes if key not in blamed]]
+            accumulated, before = dict[Key, Any](), len(effective)
+            waiting = [[key] for key in reversed(effective)] + [[key for key in changes if key not in effective]]
             while waiting:
                 group = waiting.pop(0)
-                tried = piled | {key: changes[key] for key in group}
+                tried = accumulated | {key: changes[key] for key in group}
                 if not group or (self.renders < MOST_RENDERS and self._is_unchanged(self._render_each([tried])[0])):
-                    piled = tried
+                    accumulated = tried
                 elif len(group) > 1:
                     waiting = split(group) + waiting
-                elif group[0] not in blamed:
-                    blamed += group
-            if len(blamed) == before:
-                return set(blamed)
+                elif group[0] not in effective:
+                    effective += group
+            if len(effective) == before:
+                return set(effective)
 
 
 def split(keys: list[Key]) -> list[list[Key]]:
     """Divide keys at the first level on which they differ."""
     depth = sum(1 for _ in takewhile(lambda names: len(set(names)) == 1, zip(*keys, strict=False)))
-    found: dict[Key, list[Key]] = {}
+    groups: dict[Key, list[Key]] = {}
     for key in keys:
-        found.setdefault(key[: depth + 1], []).append(key)
-    return list(found.values())
+        groups.setdefault(key[: depth + 1], []).append(key)
+    return list(groups.values())
 
 
 def changed(value: Any, serial: int) -> Any:
-    """Return another value of the same type. Its texts end in a mark that no other value has."""
+    """Return another value of the same type. Its texts end in a mark such as `zq7qz`, which no other value has."""
     if isinstance(value, bool):
         return not value
     if isinstance(value, int | float):
@@ -115,5 +129,6 @@ def changed(value: Any, serial: int) -> Any:
 
 
 def _shows(value: Any, manifests: str) -> bool:
+    """Return whether the mark of a changed value is in the manifests."""
     mark = re.search(r"zq\d+qz", str(value))
     return bool(mark and mark[0] in manifests)

@@ -1,4 +1,8 @@
-"""Reads a chart or manifests, and applies the rules."""
+"""The entry point of `chaosblink conformance --chart` and `--manifests`: renders, applies all rules, collects results.
+
+The result is a `ChartReading`, which `report` prints. Everywhere, `off` maps the rules that the user has turned off to
+the reasons.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +48,7 @@ from chaosblink.system.yaml_files import read_yaml
     fix="correct that template or value, and ask again, because Helm stops at the first error",
 )
 def _renders(outcome: Renderer | RenderError) -> ChartFindings:
+    """Report whether the chart renders. Unlike the other rules, this one gets no release, since there may be none."""
     yield Violation(str(outcome)) if isinstance(outcome, RenderError) else HOLDS
     if isinstance(outcome, Renderer) and outcome.skipped_schema:
         yield Unexamined("whether the values fit the chart's schema, which refers to a URL that does not answer")
@@ -52,8 +57,8 @@ def _renders(outcome: Renderer | RenderError) -> ChartFindings:
 def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
     modules = start_rules, *product_modules(), failover_rules, values
-    found = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
-    return [_renders, *sorted(found.values(), key=lambda one: (START, FAIL_OVER, VALUES).index(one.question))]
+    rendered = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
+    return [_renders, *sorted(rendered.values(), key=lambda one: (START, FAIL_OVER, VALUES).index(one.question))]
 
 
 def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: bool = True) -> ChartReading:
@@ -69,39 +74,41 @@ def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: 
 def opened(
     chart: Chart, off: Mapping[str, str], with_values: bool = False, beside: Sequence[objects.Object] = ()
 ) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None]]:
-    """Yield what `read_chart` returns, with the chart for an installation, and its objects if it renders.
+    """Render and judge a chart. Yield the reading, the renderer, and the release unless the render has failed.
 
-    `beside` are objects that are applied before the chart. They can only remove obstacles to its start.
+    Within the block, the renderer's private copies exist, so the caller can install exactly what was judged. `beside`
+    are objects that the caller applies before the chart. They can only remove obstacles to its start.
     """
-    unread = _unread(without_secrets(chart.source), without_secrets(_options(chart)))
+    empty = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
         try:
-            found = objects.parse(renderer.render(), f"the render of {unread.source}")
+            rendered = objects.parse(renderer.render(), f"the render of {empty.source}")
         except RenderError as error:
-            yield _with(unread, [_renders.apply(error, {})]), renderer, None
+            yield _completed(empty, [_renders.apply(error, {})]), renderer, None
             return
-        if not found:
-            raise PlatformError(f"{unread.source} renders no object; check its values")
-        release = _subject(found, chart.namespace)
+        if not rendered:
+            raise PlatformError(f"{empty.source} renders no object; check its values")
+        release = _release_of(rendered, chart.namespace)
         results = _judged(release, off)
         if beside:
-            together = _judged(_subject([*found, *beside], chart.namespace), off)
+            together = _judged(_release_of([*rendered, *beside], chart.namespace), off)
             results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
         if with_values:
             results += _about_values(renderer, release, off)
-        yield _with(unread, [_renders.apply(renderer, {}), *results], release), renderer, release
+        yield _completed(empty, [_renders.apply(renderer, {}), *results], release), renderer, release
 
 
 def _is_obstacle(result: ChartResult | None) -> bool:
+    """Return whether a result says that the chart will not start."""
     return result is not None and (result.question, result.status) == (START, FAIL)
 
 
 def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
     """Judge the manifests in a file, a folder, or with `-` the standard input."""
-    unread = _unread(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
-    release = _subject(objects.read(source), namespace)
-    return _with(unread, _judged(release, off or {}), release)
+    empty = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
+    release = _release_of(objects.read(source), namespace)
+    return _completed(empty, _judged(release, off or {}), release)
 
 
 def rules_off(file: Path) -> dict[str, str]:
@@ -125,10 +132,11 @@ def _about_values(renderer: Renderer, release: ChartRelease, off: Mapping[str, s
     return [one.apply(subject, off) for one in (values.unread, values.unread_addresses)]
 
 
-def _subject(found: list[objects.Object], namespace: str) -> ChartRelease:
-    if len(found) > objects.MOST_OBJECTS:
+def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
+    """Return the release of these objects; PlatformError if it is too large or still has placeholders."""
+    if len(rendered) > objects.MOST_OBJECTS:
         raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
-    release = ChartRelease(found, namespace)
+    release = ChartRelease(rendered, namespace)
     for box in release.servers:
         if not re.fullmatch("[0-9]*", objects.text_at(box.workload.object.spec, "replicas")):
             raise PlatformError(f"`replicas` of {box} is no whole number; fill in any placeholder first")
@@ -136,6 +144,7 @@ def _subject(found: list[objects.Object], namespace: str) -> ChartRelease:
 
 
 def _judged(release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
+    """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
     return [one.apply(release, off) for one in every_rule()[1:] if one.question != VALUES]
 
 
@@ -151,16 +160,20 @@ def _options(chart: Chart) -> str:
     return shlex.join(words)
 
 
-def _unread(source: str, options: str) -> ChartReading:
+def _empty_reading(source: str, options: str) -> ChartReading:
+    """Return a reading without results, whose clock starts now."""
     return ChartReading([], [], options, datetime.datetime.now().astimezone(), 0, cluster=source, source=source)
 
 
-def _with(unread: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None) -> ChartReading:
+def _completed(
+    empty: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None
+) -> ChartReading:
+    """Return an empty reading filled with its results, its servers and the time that it took."""
     workloads = list(dict.fromkeys(box.workload for box in release.servers)) if release else []
     return replace(
-        unread,
+        empty,
         results=[one for one in results if one],
         servers=[str(pods) for pods in workloads],
         proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_of, workloads)))),
-        seconds=(datetime.datetime.now().astimezone() - unread.began).total_seconds(),
+        seconds=(datetime.datetime.now().astimezone() - empty.began).total_seconds(),
     )

@@ -1,4 +1,8 @@
-"""What would be installed: the workloads, what their containers see, and the Services that lead to them."""
+"""Models what a chart would install, from its rendered manifests alone. The chart rules ask this model.
+
+A `Release` has all objects. Each Deployment, StatefulSet or Job is a `Workload`, which has `Container`s. A container
+knows its variables and files as far as the manifests hold them, and its `kind`: the product whose server it runs.
+"""
 
 from __future__ import annotations
 
@@ -37,12 +41,13 @@ _FROM_CONTROLLER = {
 }
 """The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
+"""The types of volume that outlive a pod."""
 SECRET, CONFIG_MAP = "Secret", "ConfigMap"
 known_signs = cache(signs_by_kind)
 
 
 class Reference(NamedTuple):
-    """An object that a pod needs in its own namespace, and one of its keys."""
+    """An object that a pod needs in its own namespace, and the key that it needs from that, if any."""
 
     kind: str
     name: str
@@ -50,7 +55,7 @@ class Reference(NamedTuple):
 
 
 class Value(NamedTuple):
-    """A variable or a file. If the manifests do not hold its `text`, that is None."""
+    """The content of a variable or a mounted file. Its `text` is None if the manifests do not hold it."""
 
     text: str | None
     origin: str
@@ -58,7 +63,7 @@ class Value(NamedTuple):
 
 
 class Release:
-    """The objects of one or more releases, without their tests."""
+    """The objects of one or more Helm releases, without their tests."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.objects = [one for one in objects if not one.hooks or any("test" not in hook for hook in one.hooks)]
@@ -71,7 +76,7 @@ class Release:
         self.namespaces = {one.namespace for one in self.objects} | {one.name for one in self.every("Namespace")}
 
     def _place(self, namespace: str) -> None:
-        """Without a known namespace, assume the one that most objects of the same chart name."""
+        """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
         named: dict[str, Counter[str]] = defaultdict(Counter)
         for one in (one for one in self.objects if one.written_namespace):
             named[one.release][one.written_namespace] += 1
@@ -100,23 +105,26 @@ class Release:
         return [box for box in self.servers if box.kind == kind]
 
     def sets(self, kind: str) -> list[list[Container]]:
-        """Return the servers of a kind that were installed together. Those with a manager in their pod stand alone."""
-        found: dict[object, list[Container]] = defaultdict(list)
+        """Group the servers of a kind into clusters that were installed together.
+
+        A workload is a whole cluster by itself if an operator runs it, or if its pods also hold its failover manager.
+        """
+        clusters: dict[object, list[Container]] = defaultdict(list)
         for box in self.of_kind(kind):
             pods = box.workload
             is_whole = pods.operated or any(other.kind not in ("", kind) for other in pods.containers)
             installation = pods.namespace, pods.object.chart, pods.labels.get(INSTANCE)
-            found[pods if is_whole else installation].append(box)
-        return list(found.values())
+            clusters[pods if is_whole else installation].append(box)
+        return list(clusters.values())
 
     @cached_property
     def custom(self) -> list[Object]:
-        """The objects of operators, which may create further objects."""
+        """The custom resources, from which an operator may create further objects."""
         return [one for one in self.objects if "." in one.group and not one.group.endswith((".k8s.io", ".coreos.com"))]
 
     @cached_property
     def foreign(self) -> list[Object]:
-        """The objects of the operators whose pods and Services are not known."""
+        """The custom resources whose operators we do not know."""
         known = {Object(pods.operated).group for pods in self.workloads}
         return [one for one in self.custom if one.group not in known]
 
@@ -125,9 +133,8 @@ def content_of(holder: Object) -> dict[str, str]:
     """Return the keys of a ConfigMap or a Secret with their texts."""
     if holder.kind != SECRET:
         return dict.fromkeys(texts_at(holder.data, "binaryData"), "") | texts_at(holder.data, "data")
-    return {key: _decoded(value) for key, value in texts_at(holder.data, "data").items()} | texts_at(
-        holder.data, "stringData"
-    )
+    decoded = {key: _decoded(value) for key, value in texts_at(holder.data, "data").items()}
+    return decoded | texts_at(holder.data, "stringData")
 
 
 def _decoded(encoded: str) -> str:
@@ -161,7 +168,7 @@ class Workload:
 
     @cached_property
     def replicas(self) -> int:
-        """The least number of its pods."""
+        """The least number of its pods. A DaemonSet is assumed to have three."""
         for scaler in self.release.every("HorizontalPodAutoscaler"):
             if scaler.namespace == self.namespace and text_at(scaler.spec, "scaleTargetRef", "name") == self.name:
                 return int_at(scaler.spec, "minReplicas", default=1)
@@ -197,7 +204,7 @@ class Workload:
         return self.object.source.endswith(f"/templates/{template}")
 
     def values(self, values: dict[str, Any]) -> dict[str, Any]:
-        """Return values of its own chart as the outermost chart takes them."""
+        """Nest values for its own chart under the keys of the sub-charts that lead to it."""
         return dict(nested(tuple(self.object.chart.split("/")[2::2]), values))
 
     def references(self) -> Iterator[Reference]:
@@ -221,11 +228,13 @@ class Workload:
 
 
 def _refs(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
+    """Return the kind and the reference of each Secret or ConfigMap under `secretSUFFIX` or `configMapSUFFIX`."""
     both = (SECRET, mapping_at(data, f"secret{suffix}")), (CONFIG_MAP, mapping_at(data, f"configMap{suffix}"))
     return [(kind, source) for kind, source in both if source]
 
 
 def _sources(volume: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
+    """Return the kind and the reference of each Secret or ConfigMap that a volume mounts."""
     return [found for one in (volume, *mappings_at(volume, "projected", "sources")) for found in _refs(one, "")]
 
 
@@ -258,18 +267,19 @@ class Container:
 
     @cached_property
     def kind(self) -> str:
-        """The kind of its server, by the signs that `describe` uses. A port or an image alone is not enough."""
+        """The kind of server that it runs; empty if none. A port or an image alone is not enough."""
         command = " ".join(self.words)
-        if self.is_in_front or "agent" in self.name or not (named := server_kind(self.image, command, ())):
+        if self.is_in_front or "agent" in self.name or not (guessed := server_kind(self.image, command, ())):
             return ""
         known = known_signs()
-        for kind, its in known.items():
-            if set(its.ports) & self.ports.keys() or set(its.port_names) & set(self.ports.values()):
-                return named if set(known[named].ports) & self.ports.keys() else kind
-        starts_it = known[named].commands and re.search(known[named].commands, command)
+        for kind, signs in known.items():  # a known port confirms the guess from image and command, or corrects it
+            if set(signs.ports) & self.ports.keys() or set(signs.port_names) & set(self.ports.values()):
+                return guessed if set(known[guessed].ports) & self.ports.keys() else kind
+        # Without such a port, it may be a client that only shares the image.
+        starts_it = known[guessed].commands and re.search(known[guessed].commands, command)
         is_its_image = bool(server_kind(self.image, "", ()))
         has_only_options = not self.spec.get("command") and re.match(r"-|server\b|$", command)
-        return named if is_its_image and (starts_it or has_only_options or not known[named].ports) else ""
+        return guessed if is_its_image and (starts_it or has_only_options or not known[guessed].ports) else ""
 
     @property
     def port(self) -> int:
@@ -287,22 +297,25 @@ class Container:
 
     @cached_property
     def variables(self) -> dict[str, Value]:
-        found: dict[str, Value] = {}
-        for one in mappings_at(self.spec, "envFrom"):
-            for kind, source in _refs(one, "Ref"):
+        """Its environment, by name."""
+        environment: dict[str, Value] = {}
+        for source_of in mappings_at(self.spec, "envFrom"):
+            for kind, source in _refs(source_of, "Ref"):
                 keys = self._content(kind, source) or {}
-                found |= {text_at(one, "prefix") + key: self._value(kind, source, key) for key in keys}
-        for one in mappings_at(self.spec, "env"):
-            name, is_namespace = (
-                text_at(one, "name"),
-                text_at(one, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"),
-            )
-            written = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, found), text_at(one, "value"))
-            known = self.workload.namespace if is_namespace else None if one.get("valueFrom") else written
-            found[name] = Value(known, f"the variable {name}")
-            for kind, source in _refs(mapping_at(one, "valueFrom"), "KeyRef"):
-                found[name] = self._value(kind, source, text_at(source, "key"))
-        return found
+                environment |= {text_at(source_of, "prefix") + key: self._value(kind, source, key) for key in keys}
+        for source_of in mappings_at(self.spec, "env"):
+            name = text_at(source_of, "name")
+            known: str | None
+            if text_at(source_of, "valueFrom", "fieldRef", "fieldPath").endswith("namespace"):
+                known = self.workload.namespace
+            elif source_of.get("valueFrom"):
+                known = None
+            else:
+                known = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, environment), text_at(source_of, "value"))
+            environment[name] = Value(known, f"the variable {name}")
+            for kind, source in _refs(mapping_at(source_of, "valueFrom"), "KeyRef"):
+                environment[name] = self._value(kind, source, text_at(source, "key"))
+        return environment
 
     def variable(self, pattern: str) -> str:
         """Return the text of the first variable whose name matches, or an empty one."""
@@ -311,7 +324,7 @@ class Container:
     @cached_property
     def files(self) -> dict[str, Value]:
         """Its files from ConfigMaps and Secrets, by path."""
-        found = {}
+        by_path = {}
         for path, mount in self.mounts.items():
             part = text_at(mount, "subPath")
             for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
@@ -320,8 +333,8 @@ class Container:
                 keys = chosen or {key: key for key in ([part] if part and content is None else content or ())}
                 for name, key in keys.items():
                     if part in ("", name):
-                        found[path if part else f"{path}/{name}"] = self._value(kind, source, key)
-        return found
+                        by_path[path if part else f"{path}/{name}"] = self._value(kind, source, key)
+        return by_path
 
     @cached_property
     def readable(self) -> dict[str, str]:
@@ -331,7 +344,7 @@ class Container:
 
     @cached_property
     def everything(self) -> str:
-        """Its image, command, variables and files in one text, without comment lines."""
+        """Its image, command, variables and files in one text without comment lines, for rules that search."""
         boxes = [*self.workload.init_containers, self]
         variables = [f"{name}={value.text or ''}" for box in boxes for name, value in box.variables.items()]
         whole = "\n".join([self.image, *(" ".join(box.words) for box in boxes), *variables, *self.readable.values()])
@@ -339,13 +352,13 @@ class Container:
 
     @cached_property
     def unseen(self) -> str:
-        """An object from outside the manifests that may hold any of its settings; empty if there is none."""
+        """The name of an object that may hold any of its settings, but is not in the manifests; empty if none."""
         sources = [found for one in mappings_at(self.spec, "envFrom") for found in _refs(one, "Ref")]
         for path, mount in self.mounts.items():
             for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
-                if not re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {_name(source)}") and (
-                    kind == CONFIG_MAP or re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
-                ):
+                is_credential = re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {_name(source)}")
+                is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
+                if not is_credential and (kind == CONFIG_MAP or is_named_config):
                     sources.append((kind, source))
         rendered = {(one.kind, one.name) for one in self.workload.release.objects}
         return next((f"the {kind} {_name(one)}" for kind, one in sources if (kind, _name(one)) not in rendered), "")

@@ -1,4 +1,8 @@
-"""Finds or fetches Helm, and renders a chart without a cluster and without writing into it."""
+"""Renders a user's Helm chart without a cluster and without writing into it, for `chaosblink conformance --chart`.
+
+If Helm is not installed, `program` fetches it. Any value may be a secret, so values stay in private files, and
+`helm_errors` removes them from Helm's messages.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +54,7 @@ class Chart:
     source: str
     """A folder, an archive, a URL or `REPOSITORY/NAME`."""
     files: tuple[str, ...] = ()
+    """The arguments of `-f`."""
     settings: tuple[str, ...] = ()
     strings: tuple[str, ...] = ()
     """The arguments of `--set` and of `--set-string`."""
@@ -114,9 +119,12 @@ class Renderer:
         self._files = [f"--values={self._copy(index, name)}" for index, name in enumerate(chart.files)]
         self._helm, self._options = program(), list[str]()
         self.path = self._local_chart()
+        """The chart on this machine."""
         self.skipped_schema = False
+        """Whether the values were not checked, because the chart's schema refers to a URL that does not answer."""
 
     def _copy(self, index: int, name: str) -> str:
+        """Add a values file to `given`, and return the path of a private copy."""
         for _, data in kubernetes_documents(self.texts[name], name):
             if not isinstance(data, dict | None):
                 raise PlatformError(f"{name} is no values file: it must be a mapping, as in `replicas: 3`")
@@ -128,11 +136,12 @@ class Renderer:
         return call_briefly([self._helm, *words], given, **variables)
 
     def _must(self, advice: str, *words: str | Path, **variables: str) -> None:
-        """Run a command that gets no values."""
+        """Run a command that gets no values; PlatformError with the advice if it fails."""
         if (done := self._run(*words, **variables)).returncode:
             raise PlatformError(f"{without_secrets(helm_errors.reason(done.stderr))[:500]}; {advice}")
 
     def _local_chart(self) -> Path:
+        """Return the chart's path, after pulling it if it is not on this machine."""
         if (path := Path(self.chart.source)).exists():
             if path.is_dir() and not (path / "Chart.yaml").is_file():
                 raise PlatformError(f"{path} has no Chart.yaml; name a chart's folder, or use --manifests")
@@ -211,19 +220,22 @@ class Renderer:
     def _build_dependencies(self) -> None:
         """Continue with a copy that has its dependencies. The user's list of repositories stays as it is."""
         original, copy = self.path, self._folder.joinpath(*["copy", "of", "the", "users", "own", "chart"])
+        # The copy lies so deep that a dependency at `file://../..` can be copied to its place within our folder.
         ignore = shutil.ignore_patterns(".git")
         shutil.copytree(original, copy, ignore=ignore, ignore_dangling_symlinks=True)
-        theirs = Path(self._run("env", "HELM_REPOSITORY_CONFIG").stdout.strip())
-        write_private(ours := self._folder / "repositories.yaml", theirs.read_bytes() if theirs.is_file() else b"")
-        variables = {"HELM_REPOSITORY_CONFIG": str(ours), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
+        users_list = Path(self._run("env", "HELM_REPOSITORY_CONFIG").stdout.strip())
+        write_private(
+            own_list := self._folder / "repositories.yaml", users_list.read_bytes() if users_list.is_file() else b""
+        )
+        variables = {"HELM_REPOSITORY_CONFIG": str(own_list), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
         advice = "run `helm dependency build` where its repositories can be reached"
-        described = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
+        metadata = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
         for index, url in enumerate(
-            dict.fromkeys(text_at(one, "repository") for one in mappings_at(described, "dependencies"))
+            dict.fromkeys(text_at(one, "repository") for one in mappings_at(metadata, "dependencies"))
         ):
             relative = url.removeprefix("file://")
             place = Path(os.path.normpath(copy / relative))
-            if url.startswith("http") and url.rstrip("/") not in ours.read_text():
+            if url.startswith("http") and url.rstrip("/") not in own_list.read_text():
                 self._must(advice, "repo", "add", f"chaosblink-{index}", url, **variables)
             elif relative != url and place.is_relative_to(self._folder) and (original / relative).is_dir():
                 shutil.copytree(original / relative, place, ignore=ignore, dirs_exist_ok=True)

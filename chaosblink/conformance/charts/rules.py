@@ -1,4 +1,11 @@
-"""What a rule about manifests is, and how the rules are applied. A product adds its own in its module `chart_rules`."""
+"""What a chart rule is, and how it is applied (docs/reference/chart-rules.md).
+
+A chart rule predicts from rendered manifests whether a release will start and fail over. It is a function with
+`@chart_rule` that gets the `ChartRelease`. It yields `HOLDS`, a `Violation` or `Undecided` for each thing that it
+examines, and `ChartRule.apply` sums these up.
+
+A product registers a module under the entry point `chaosblink.chart_rules`. That has its rules and a `CHART_SUPPORT`.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +30,14 @@ Values = dict[str, Any]
 
 
 class Violation(NamedTuple):
-    """A finding. It names objects and settings, but never a value that could be a secret."""
+    """A problem that a rule has found. It names objects and settings, but never a value that could be a secret."""
 
     why: str
     fix: str = ""
     values: Values | None = None
     """Values for the outermost chart that repair it."""
     about: Workload | None = None
-    """The servers whose leader a proof would kill, if the rule is about any kind."""
+    """For a rule without its own experiment: the servers whose leader a proof of the problem would kill."""
 
 
 class Undecided(NamedTuple):
@@ -46,29 +53,30 @@ class Expected(NamedTuple):
 
 
 HOLDS = None
-"""What a rule yields for each subject that it has looked at. A rule that yields nothing is left out."""
+"""What a rule yields for each thing that it has examined. A rule that yields nothing is left out of the output."""
 ChartFindings = Iterable[Violation | Undecided | Unexamined | Expected | None]
 
 
 @dataclass(frozen=True)
 class ChartSupport:
-    """What a product's module `chart_rules` offers as `PRODUCT`, besides its rules."""
+    """What the general rules need to know about one product. Its module offers this as `CHART_SUPPORT`."""
 
     words: Mapping[str, str] = field(default_factory=dict)
     """For each kind of server, a pattern for the schemes and keys of its addresses."""
     repairs: Callable[[Workload], Mapping[str, Values]] = lambda _pods: {}
-    """Returns the values that repair a rule, by its name, if the workload comes from a known chart."""
+    """If a workload comes from a chart that the product knows, returns Helm values that fix it, by repair's name."""
     operated: Callable[[Object], list[dict[str, Any]]] = lambda _object: []
     """Returns stand-ins for the objects that an operator makes from its own."""
     peer_ports: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
     need_a_majority: tuple[str, ...] = ()
+    """The kinds of server that vote, and so need more than half of their pods."""
     images: tuple[str, ...] = ()
-    """Patterns for the names of its images and their variants, which count as not read unless a rule knows them."""
+    """Patterns for its images. A workload with such an image counts as not read unless it is recognized as a server."""
 
 
 class ChartRelease(Release):
-    """A release with what the products know about it."""
+    """A release, with the products' knowledge about it, and with stand-ins for the objects that operators make."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
@@ -80,16 +88,17 @@ class ChartRelease(Release):
 
     @cached_property
     def addresses(self) -> dict[Workload, list[addresses.Address]]:
+        """The addresses that each workload with pods connects to."""
         return {pods: addresses.of_workload(pods, self.words) for pods in self.workloads if pods.replicas}
 
     def repair(self, pods: Workload, name: str) -> Values | None:
-        """Return the values that repair a rule for a workload of a known chart."""
+        """Return the Helm values of a named repair for a workload; None unless it comes from a chart that we know."""
         return next((pods.values(found) for one in self.products if (found := one.repairs(pods).get(name))), None)
 
 
 @dataclass(frozen=True)
 class ChartRule:
-    """A condition for starting or failing over. One that a live server can break too has the same name there."""
+    """A condition for starting or failing over. If running servers have the same rule, both have one name."""
 
     name: str
     question: str
@@ -105,28 +114,28 @@ class ChartRule:
         if self.name in off:
             return ChartResult(*head, OFF, off[self.name])
         try:
-            said = list(self.check(subject))
+            yielded = list(self.check(subject))
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # its message could quote a secret
             return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
-        wrong = [one for one in said if isinstance(one, Violation)]
-        unknown = _distinct(one.why for one in said if isinstance(one, Undecided))
-        findings, values = _distinct(one.why for one in wrong), Values()
-        for one in wrong:
+        violations = [one for one in yielded if isinstance(one, Violation)]
+        unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
+        findings, values = _distinct(one.why for one in violations), Values()
+        for one in violations:
             values = merged(values, one.values or {})
         result = ChartResult(
             *head,
-            FAIL if wrong else NOT_CHECKED if unknown else PASS,
+            FAIL if violations else NOT_CHECKED if unknown else PASS,
             "; ".join(findings or unknown),
-            self.effect if wrong else "",
-            "; ".join(_distinct(one.fix or self.fix for one in wrong)),
-            self.experiment or next(filter(None, (leader_kill_of(one.about) for one in wrong if one.about)), ""),
+            self.effect if violations else "",
+            "; ".join(_distinct(one.fix or self.fix for one in violations)),
+            self.experiment or next(filter(None, (leader_kill_of(one.about) for one in violations if one.about)), ""),
             findings=findings,
             has_gaps=bool(unknown),
-            unexamined=_distinct(one.what for one in said if isinstance(one, Unexamined)),
-            expected=_distinct(one.what for one in said if isinstance(one, Expected)),
+            unexamined=_distinct(one.what for one in yielded if isinstance(one, Unexamined)),
+            expected=_distinct(one.what for one in yielded if isinstance(one, Expected)),
             snippet=_snippet(values) if values else "",
         )
-        return result if said else None
+        return result if yielded else None
 
 
 def chart_rule(
@@ -148,6 +157,7 @@ def pod_count(servers: list[Container]) -> int:
 
 
 def names_of(servers: list[Container]) -> str:
+    """Return the workloads of these servers, for a sentence."""
     return " and ".join(map(str, servers))
 
 

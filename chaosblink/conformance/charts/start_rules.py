@@ -1,4 +1,9 @@
-"""Will it start? The rules that hold for any product."""
+"""The chart rules that predict for any product whether its pods will start.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, and a `Violation`
+for a problem. An object that is missing may also come from outside the chart. Unless the chart was clearly meant to
+make it, a rule only lists it as `Expected`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ from chaosblink.recording.chart_results import START
 
 _COPIED = re.compile("reflect|replicat|kubed|sync")
 """Annotations with which a controller copies an object into other namespaces."""
-_BEFORE = "pre-install"
+_PRE_INSTALL = "pre-install"
 
 
 @chart_rule(
@@ -81,18 +86,19 @@ def references(release: ChartRelease) -> ChartFindings:
     used = {(one.kind, pods.namespace, one.name) for pods, one in needs}
     for pods, (kind, name, key) in needs:
         yield HOLDS
-        if found := release.find(kind, pods.namespace, name):
-            if key and (content := content_of(found)) and key not in content:
-                yield Violation(f"{pods} needs the key {key}, which the {found} lacks", "correct the key's name")
+        if holder := release.find(kind, pods.namespace, name):
+            if key and (content := content_of(holder)) and key not in content:
+                yield Violation(f"{pods} needs the key {key}, which the {holder} lacks", "correct the key's name")
             continue
         unused = [one for one in release.every(kind) if (kind, one.namespace, one.name) not in used]
         yield _absent(release, pods, Reference(kind, name), unused)
 
 
 def _absent(release: ChartRelease, pods: Workload, needed: Reference, unused: list[Object]) -> Violation | Expected:
-    """Decide whether the chart was meant to make an object, or whether it may come from outside."""
+    """Judge a missing object. It is a violation if an `unused` one has a similar name, or is in another namespace."""
     kind, name, _ = needed
     expected = Expected(f"the {kind} {name} in {pods.namespace}")
+    # An operator may create it.
     if any(one.name == name or name in texts_at(one.spec).values() for one in release.custom):
         return expected
     for other in (one for one in unused if one.name == name and not any(map(_COPIED.search, one.annotations))):
@@ -116,10 +122,10 @@ def _absent(release: ChartRelease, pods: Workload, needed: Reference, unused: li
 )
 def services(release: ChartRelease) -> ChartFindings:
     used = [(pods, address) for pods, addresses in release.addresses.items() for address in addresses]
-    lost = {(one.service, one.namespace) for _, one in used if missing(release, one)}
+    mistyped = {(one.service, one.namespace) for _, one in used if intended_service(release, one)}
     for pods, address in used:
         yield _unreachable(release, pods, address)
-        if address.kind and not address.found_in(release) and (address.service, address.namespace) not in lost:
+        if address.kind and not address.found_in(release) and (address.service, address.namespace) not in mistyped:
             yield Expected(f"the Service {address.service} in {address.namespace}")
     for pods in dict.fromkeys(box.workload for box in release.servers if box.workload.replicas > 1):
         name = text_at(pods.object.spec, "serviceName")
@@ -128,22 +134,27 @@ def services(release: ChartRelease) -> ChartFindings:
 
 
 def _unreachable(release: ChartRelease, pods: Workload, address: Address) -> Violation | None:
-    said = f"{pods} connects to {address} ({address.key})"
-    if meant := missing(release, address):
-        return Violation(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
+    """Return a violation if an address leads to no Service, to no pod, or to a port that its Service lacks."""
+    connects = f"{pods} connects to {address} ({address.key})"
+    if meant := intended_service(release, address):
+        return Violation(f"{connects}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
     if not (service := address.found_in(release)):
         return HOLDS
     if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
-        return HOLDS if release.custom else Violation(f"{said}, which selects no pod", "correct the Service's selector")
+        return (
+            HOLDS
+            if release.custom
+            else Violation(f"{connects}, which selects no pod", "correct the Service's selector")
+        )
     ports = [int_at(one, "port") for one in mappings_at(service.spec, "ports")]
     is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
     if address.port and ports and address.port not in ports and not is_only_a_name:
-        return Violation(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
+        return Violation(f"{connects} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
     return HOLDS
 
 
-def missing(release: ChartRelease, address: Address) -> Object | None:
-    """Return the Service that an address was meant for; None if it is right, or may belong to another release."""
+def intended_service(release: ChartRelease, address: Address) -> Object | None:
+    """Return the Service that a mistyped address was meant for; None if it is right, or may lie in another release."""
     if address.found_in(release) or any(address.service.startswith(one.name) for one in release.foreign if one.name):
         return None
     if any(f"'name': '{address.service}'" in str(one.spec) for one in release.custom):  # an operator is asked for it
@@ -161,7 +172,7 @@ def missing(release: ChartRelease, address: Address) -> Object | None:
     fix="make it an ordinary Job, or install what it needs as an earlier release",
 )
 def hooks(release: ChartRelease) -> ChartFindings:
-    for pods in (one for one in release.workloads if one.is_job and _BEFORE in one.object.hooks):
+    for pods in (one for one in release.workloads if one.is_job and _PRE_INSTALL in one.object.hooks):
         yield HOLDS
         needed = [release.find(kind, pods.namespace, name) for kind, name, _ in pods.references()]
         needed += [
@@ -172,16 +183,16 @@ def hooks(release: ChartRelease) -> ChartFindings:
         ]
         late = [one for one in dict.fromkeys(needed) if one and comes_after(one, pods.object)]
         if names := [f"the {one.data.get('operated', one.data)['kind']} {one.name}" for one in late]:
-            why = f"the {_BEFORE} hook {pods} needs {' and '.join(names)}, which Helm installs later"
+            why = f"the {_PRE_INSTALL} hook {pods} needs {' and '.join(names)}, which Helm installs later"
             only_servers = all(one.kind not in (SECRET, CONFIG_MAP) for one in late)
             yield Violation(why, values=release.repair(pods, "chart-hooks") if only_servers else None)
 
 
 def comes_after(needed: Object, hook: Object) -> bool:
     """Return whether Helm creates an object of the same release only after a pre-install hook has ended."""
-    if needed.release != hook.release or _BEFORE not in hook.hooks:
+    if needed.release != hook.release or _PRE_INSTALL not in hook.hooks:
         return False
-    return _BEFORE not in needed.hooks or _weight(needed) > _weight(hook)
+    return _PRE_INSTALL not in needed.hooks or _weight(needed) > _weight(hook)
 
 
 def _weight(hook: Object) -> int:

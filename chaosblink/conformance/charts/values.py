@@ -1,14 +1,22 @@
-"""Do my values do anything? Finds those without an effect, their lines, and the keys that were probably meant."""
+"""The chart rules that find Helm values without an effect, which Helm itself ignores in silence.
+
+`Values` works in three steps:
+
+1. `written` selects the values that ask for something.
+2. `without_effect` changes each of them and renders the chart again (`probing.py`).
+3. `nearest` finds the key that was probably meant (`similar_keys.py`), and proves that this one has an effect.
+
+A key is the path of a value, such as `("db", "replicaCount")`. The rules at the end put the outcome into words.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from difflib import SequenceMatcher, get_close_matches
 from functools import cached_property
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -19,7 +27,8 @@ from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at
 from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
 from chaosblink.conformance.charts.renderer import Renderer
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
-from chaosblink.conformance.charts.start_rules import missing
+from chaosblink.conformance.charts.similar_keys import likeness, up_to_mapping
+from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.recording.chart_results import VALUES
 from chaosblink.system.redaction import NAMED
 from chaosblink.system.yaml_files import kubernetes_documents
@@ -27,13 +36,30 @@ from chaosblink.system.yaml_files import kubernetes_documents
 _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
 )
-"""The only keys and values that a finding shows, because they are no secrets."""
+"""The only `key=value` pairs that a finding shows: switches, sizes and counts, which are no secrets."""
 _TRIED = 3
 """How many similar keys are tried for an effect."""
 
 
+class Place(NamedTuple):
+    """Where a value is set."""
+
+    file: str
+    line: int
+    """-1 for `--set`, and 0 for a YAML anchor, whose value may have its effect under another key."""
+
+
+class NoEffect(NamedTuple):
+    """The outcome of trying every value."""
+
+    keys: list[Key]
+    """The values that change nothing."""
+    untried: int
+    """For how many other values the limit of renders did not suffice."""
+
+
 class Values:
-    """The values of one reading: the user's, and those that the chart gives its sub-charts."""
+    """The values of one chart: the user's, and those that the chart gives its sub-charts."""
 
     def __init__(self, renderer: Renderer, release: ChartRelease) -> None:
         self.release, self._renderer = release, renderer
@@ -55,13 +81,13 @@ class Values:
         return Prober(self._renderer, self._given)
 
     @cached_property
-    def places(self) -> dict[Key, tuple[str, int]]:
-        """The file and the line that set each key last; no line for a value that an alias repeats elsewhere."""
-        found = dict(self._own_places)
+    def places(self) -> dict[Key, Place]:
+        """Where each key was set last."""
+        places = dict(self._own_places)
         for name, content in self._renderer.texts.items():
-            found |= _places(name, content)
+            places |= _places(name, content)
         in_files = dict(flattened(self._renderer.given))
-        return found | {key: ("--set", -1) for key, value in flattened(self._given) if in_files.get(key) != value}
+        return places | {key: Place("--set", -1) for key, value in flattened(self._given) if in_files.get(key) != value}
 
     @cached_property
     def written(self) -> dict[Key, Any]:
@@ -72,18 +98,19 @@ class Values:
             for key, value in flattened(merged(self._own, self._given))
             if value not in (None, "", [], {}) and value != self.defaults.get(key)
             if key in given or not self._is_its_own(key[0])
-            if key not in switches and key[0] != "tags" and self.places.get(key, ("", 0))[1]
+            if key not in switches and key[0] != "tags" and self.places.get(key, Place("", 0)).line
             if not self._is_off(key, switches)
         }
 
     def _is_off(self, key: Key, switches: set[Key]) -> bool:
+        """Return whether a key lies in a part of the chart that an `enabled` or `create` flag has turned off."""
         flags = [(*key[:depth], name) for depth in range(1, len(key)) for name in ("enabled", "create")]
         real = [flag for flag in flags if flag != key and (flag in switches or flag in self.defaults)]
         return any(mapping_at(self.effective, *flag[:-1]).get(flag[-1]) is False for flag in real)
 
     @cached_property
-    def idle(self) -> tuple[list[Key], int]:
-        """The values without an effect, and how many others could not be tried."""
+    def without_effect(self) -> NoEffect:
+        """The values that can be both changed and deleted without changing the render."""
         changes = {key: changed(value, serial) for serial, (key, value) in enumerate(self.written.items())}
         switches = [key for key, value in changes.items() if isinstance(value, bool)]
         others = [key for key, value in changes.items() if not isinstance(value, bool)]
@@ -91,30 +118,36 @@ class Values:
         # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
         deleted = {key: self.defaults.get(key) for key in changes if key in idle}
         same, unsure = self.prober.without_effect(deleted, [list(deleted)])
-        backed = self.prober.only_together({key: value for key, value in deleted.items() if key in same})
-        unsure |= backed if self.prober.renders >= MOST_RENDERS else set()
-        return [key for key in changes if key in same - backed], len(untried | unsure)
+        only_together = self.prober.only_together({key: value for key, value in deleted.items() if key in same})
+        unsure |= only_together if self.prober.renders >= MOST_RENDERS else set()
+        return NoEffect([key for key in changes if key in same - only_together], len(untried | unsure))
 
     @cached_property
     def nearest(self) -> dict[Key, Key]:
         """For each value without an effect, the most similar key that has one."""
-        dead = set(self.idle[0])
-        known = [key for key in self.defaults if key not in dead]
-        similar = {key: self._similar(key, known) for key in self.idle[0]}
-        found: dict[Key, Key] = {}
+        ineffective = set(self.without_effect.keys)
+        known = [key for key in self.defaults if key not in ineffective]
+        similar = {key: self._similar(key, known) for key in self.without_effect.keys}
+        meant: dict[Key, Key] = {}
         for rank in range(_TRIED):
-            asked = {key: its[rank] for key, its in similar.items() if key not in found and rank < len(its)}
+            asked = {
+                key: candidates[rank]
+                for key, candidates in similar.items()
+                if key not in meant and rank < len(candidates)
+            }
             changes = {other: self._other_than(other, self.written[key]) for key, other in asked.items()}
             groups = [[key] for key in changes]
             failed = set[Key]().union(*self.prober.without_effect(changes, groups))
-            found |= {key: other for key, other in asked.items() if other not in failed}
-        return found
+            meant |= {key: other for key, other in asked.items() if other not in failed}
+        return meant
 
     def _other_than(self, key: Key, wanted: Any) -> Any:
-        now = self.now(key)
+        """Return a value for a key that differs from its present one, and has the type of that or of `wanted`."""
+        now = self.effective_value(key)
         return changed(wanted if now in (None, "", [], {}) else now, 0)
 
-    def now(self, key: Key) -> Any:
+    def effective_value(self, key: Key) -> Any:
+        """Return the value that the chart gets for a key."""
         return mapping_at(self.effective, *key[:-1]).get(key[-1])
 
     def _similar(self, key: Key, known: list[Key]) -> list[Key]:
@@ -122,8 +155,8 @@ class Values:
         scored = []
         for other in (one for one in known if self._may_mean(key, one)):
             is_open = self.defaults[other] in (None, {})
-            if likeness := _likeness(_part(key, other) if is_open else key, other, is_open):
-                scored.append((likeness, other))
+            if score := likeness(up_to_mapping(key, other) if is_open else key, other, is_open):
+                scored.append((score, other))
         ranked = sorted(scored, reverse=True)[: _TRIED + 1]
         ties = [rank for rank, (one, other) in enumerate(pairwise(ranked)) if one[0] == other[0]]
         return [other for _, other in ranked[: min([*ties, _TRIED])]]  # a choice between equals would mislead
@@ -144,30 +177,8 @@ class Values:
         return f"{name}:{line}" if line > 0 else name
 
 
-def _part(key: Key, mapping: Key) -> Key:
-    """Return the beginning of a key that ends in about the name of a mapping, or else the whole key."""
-    near = get_close_matches(mapping[-1], key[:-1], 1, 0.9)
-    return key[: key.index(near[0]) + 1] if near else key
-
-
-def _likeness(key: Key, other: Key, is_open: bool) -> float:
-    """Return how likely one key was written for another; 0 if their last names are not alike."""
-    ours, theirs = key[-1].lower(), other[-1].lower()
-    is_below = other[: len(key) - 1] == key[:-1]
-    is_part = is_below and min(len(ours), len(theirs)) > 5 and (ours.endswith(theirs) or ours[:-1] in theirs)
-    alike = SequenceMatcher(None, ours, theirs)
-    if not is_part and (alike.real_quick_ratio() < 0.8 or alike.ratio() < 0.8):
-        return 0
-    shared, strange = set(key[:-1]) & set(other[:-1]), set(other[:-1]) - set(key[:-1])
-    is_common = len(ours) < 8 and not is_open and ours != "env"  # such as `enabled` or `size`
-    has_same_parent = SequenceMatcher(None, "".join(key[-2:-1]), "".join(other[-2:-1])).ratio() >= 0.8
-    if (is_common and not has_same_parent and not is_below) or len(strange) > 2:
-        return 0
-    return 3 + 2 * alike.ratio() + len(shared) - 1.1 * len(strange)
-
-
-def _places(name: str, content: str) -> dict[Key, tuple[str, int]]:
-    """Return each key's file and line, which is 0 if an alias repeats its value."""
+def _places(name: str, content: str) -> dict[Key, Place]:
+    """Return the place of each key in a values file."""
     found: list[tuple[Key, int, int]] = []
 
     def walk(node: yaml.Node, path: Key) -> None:
@@ -178,9 +189,10 @@ def _places(name: str, content: str) -> dict[Key, tuple[str, int]]:
     roots = [root for root, _ in kubernetes_documents(content, name)]
     for root in roots:
         walk(root, ())
+    # An alias is the very node of its anchor, so an anchor is the first key of a node that has several.
     first = {node: key for key, _, node in reversed(found)}
     anchors = {first[node] for key, _, node in found if first[node] != key}
-    return {key: (name, 0 if key in anchors else line) for key, line, _ in found}
+    return {key: Place(name, 0 if key in anchors else line) for key, line, _ in found}
 
 
 @chart_rule(
@@ -195,10 +207,10 @@ def unread(values: Values) -> ChartFindings:
     if values.written and not values.prober.is_repeatable:
         yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
     elif values.written:
-        dead, untried = values.idle
+        ineffective, untried = values.without_effect
         groups: dict[tuple[str, Key, Key], list[Key]] = {}
-        for key in dead:
-            groups.setdefault((values.places[key][0], *_moved(key, values)), []).append(key)
+        for key in ineffective:
+            groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
         order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
         yield from (Violation(_sentence(values, old, new, keys)) for (_, old, new), keys in order)
         if untried:
@@ -206,36 +218,45 @@ def unread(values: Values) -> ChartFindings:
             yield Unexamined(f"the effect of {untried} values")
 
 
-def _moved(key: Key, values: Values) -> tuple[Key, Key]:
-    """Return the part of a key that is wrong, and what is probably meant. Values of one mistake share both."""
+def _mistake_in(key: Key, values: Values) -> tuple[Key, Key]:
+    """Return the part of a key that is wrong, and what was probably meant, or nothing if no key is near.
+
+    All values below one misplaced mapping get the same pair, so that they are reported as one mistake.
+    """
     if not (new := values.nearest.get(key)):
-        alive = [one for one in (*values.defaults, *values.written) if one[0] == key[0] and one not in values.idle[0]]
+        alive = [
+            one
+            for one in (*values.defaults, *values.written)
+            if one[0] == key[0] and one not in values.without_effect.keys
+        ]
         depth = next((n for n in range(1, len(key)) if all(one[:n] != key[:n] for one in alive)), len(key))
         return key[:depth], ()
     if new[-1] != key[-1] and values.defaults[new] in (None, {}):
-        return _part(key, new), new
+        return up_to_mapping(key, new), new
     while min(len(key), len(new)) > 2 and key[-2:] == new[-2:]:
         key, new = key[:-1], new[:-1]
     return key, new
 
 
 def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
+    """Return the finding for `keys`, which all begin with the wrong part `old`; `new` was probably meant."""
     if len(keys) == 1 and not new:
         old = keys[0]
     inside = [".".join(key[len(old) :]) for key in keys if key != old]
     more = f", and {len(inside) - 6} more" if len(inside) > 6 else ""
     listed = f" ({', '.join(inside[:6])}{more})" if inside else ""
-    said = f"{values.place_of(keys[0])}: {'.'.join(old)}{listed} has no effect"
+    sentence = f"{values.place_of(keys[0])}: {'.'.join(old)}{listed} has no effect"
     if not new:
-        return said
+        return sentence
     difference = next(_differences(values, old, new, keys), "")
-    return f"{said}; the nearest key that is read is {'.'.join(new)}{difference}"
+    return f"{sentence}; the nearest key that is read is {'.'.join(new)}{difference}"
 
 
 def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
+    """Yield phrases that contrast the value in effect with the wanted one, where neither can be a secret."""
     for key in keys:
         meant = new + key[len(old) :]
-        wanted, now = as_text(values.written[key]), as_text(values.now(meant))
+        wanted, now = as_text(values.written[key]), as_text(values.effective_value(meant))
         is_safe = all("=" not in one and _AMOUNT.fullmatch(f"{meant[-1]}={one}") for one in (wanted, now))
         if is_safe and wanted != now and not re.search(NAMED, key[-1], re.IGNORECASE):
             yield f", {'where ' + '.'.join(key[len(old) :]) if key != old else 'which'} is {now} and not {wanted}"
@@ -249,14 +270,15 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
     fix="name a Service that exists, and that follows the leader",
 )
 def unread_addresses(values: Values) -> ChartFindings:
+    """Check the addresses in values without an effect, so that the user can correct both mistakes at once."""
     release = values.release
-    dead = values.idle[0] if values.written and values.prober.is_repeatable else []
-    for key, place, value in ((one, *layer) for one in dead for layer in values.layers(one)):
+    ineffective = values.without_effect.keys if values.written and values.prober.is_repeatable else []
+    for key, place, value in ((one, *layer) for one in ineffective for layer in values.layers(one)):
         variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
         settings = variables or {".".join(key[-3:]): as_text(value)}
         for address in addresses.in_settings(settings, release, release.objects[0].default_namespace, release.words):
             yield HOLDS
-            if meant := missing(release, address):
+            if meant := intended_service(release, address):
                 count = addresses.spreads_over(release, meant, address.kind)
                 spread = f", which leads to all {count} servers" if count > 1 else ""
                 yield Violation(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")

@@ -28,7 +28,10 @@ _URL: Schema = {"type": "string", "pattern": "^(env|file):|://"}
 
 
 def build() -> Schema:
-    """Return the schema of any platform file, with the stores that are installed."""
+    """Return the schema of any platform file, with the stores that are installed.
+
+    The checking schema depends on where a file's servers run, so an entry may fit that of any place.
+    """
     kinds, stores = components.describable(), plugins.installed("stores")
     by_place = {
         place: platform_file.schema({kind: {place: []} for kind in kinds} | {SERVERS: {"any": {place: []}}})
@@ -66,8 +69,8 @@ def _as_written(key: str, checked: Schema) -> Schema:
 
 
 def _forms(key: str, node: Schema) -> list[Schema]:
-    """Return the forms that `platform_file.read` turns into a value of this schema."""
-    kind, pattern = node.get("type", ""), node.get("pattern", "")
+    """Return a schema for each way of writing a value that `platform_file.read` would normalise to fit `node`."""
+    json_type, pattern = node.get("type", ""), node.get("pattern", "")
     if key in _DURATIONS:
         return [_DURATION]
     if key in ("service", ENDPOINT, LIBRARIES):
@@ -80,11 +83,11 @@ def _forms(key: str, node: Schema) -> list[Schema]:
     if re.fullmatch(r"\^\([a-z-]+(\|[a-z-]+)+\)\$", pattern):  # editors offer the words of an enum
         words = pattern[2:-2].split("|")
         return [*(_SWITCH if "yes" in words else ()), {"enum": words}]
-    if "boolean" in kind:
+    if "boolean" in json_type:
         return [node, *_SWITCH]
-    if "integer" in kind and not pattern:
+    if "integer" in json_type and not pattern:
         return [node, {"type": "string", "pattern": "^[0-9]+$"}]
-    if kind == "string":  # YAML takes some texts for numbers or switches, unless they have quotes
+    if json_type == "string":  # YAML takes some texts for numbers or switches, unless they have quotes
         unquoted = [other for other, sample in (("number", "1"), ("boolean", "true")) if re.search(pattern, sample)]
-        return [node | {"type": [kind, *unquoted]}]
+        return [node | {"type": [json_type, *unquoted]}]
     return [node]

@@ -1,4 +1,9 @@
-"""Finds the mistakes in a platform file that its schema misses or would explain badly."""
+"""Finds the mistakes in a platform file that its JSON Schema misses or would explain badly.
+
+A platform file is the YAML in which the user describes their servers. It has one entry for each kind of server, which
+becomes a `Part`. The entry's *place* says where they run: in a cluster, in containers, on machines, as local processes,
+or behind a managed endpoint. Each function yields one line for each mistake, and the user sees the first.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,7 @@ from chaosblink.system import plugins, schemas
 from chaosblink.system.text_files import FileError
 
 
-def strangers(content: dict[str, Any]) -> Iterator[str]:
+def unknown_kinds(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each entry of servers that no installed package knows, unless its name is only misspelt."""
     known = [*components.describable(), *NOT_SERVERS]
     for name in (each for each in content if each not in known and not schemas.did_you_mean(each, known)):
@@ -37,7 +42,7 @@ def strangers(content: dict[str, Any]) -> Iterator[str]:
             yield f"there is no {name}, only {', '.join(components.describable())}; {step} (docs/extending.md)"
 
 
-def nested(content: dict[str, Any]) -> Iterator[str]:
+def misplaced_collections(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each list or mapping where text belongs, without quoting a possible secret."""
     for kind in (name for name in content if name not in NOT_SERVERS):
         for key, value in content[kind].items():
@@ -53,7 +58,7 @@ def all_sources(account: Any) -> bool:
 
 
 def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
-    """Yield a line for each key that does not fit the others."""
+    """Yield a line for each key that does not fit the others. Servers that are `only_read` need no `start`."""
     try:
         Description(parts.content)
     except FileError as error:
@@ -63,43 +68,49 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
         yield "it has servers in a cluster and outside; write a file for each"
     if parts.managed and any(part.place != ENDPOINT for part in parts.values()):
         yield "it has managed services and other servers; write a file for each"
-    for kind, part in parts.items():
-        if part.place == ENDPOINT and kind not in plugins.installed("stores"):
-            yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
-        if part.place in (MACHINES, PROCESSES) and not only_read:
-            yield from _unmanaged(part)
-        if "," in part.service and not part.entry.has_data:
-            yield f"{kind}.service: only a store takes a list; name one host"
-        if "," in part.service and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
-            yield f"{kind}.{ENDPOINT}: name one host, the one for writes"
-        for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
-            yield f"{kind}.port: {stranger} is not one of its {part.place}"
-        for address in (*part.service.split(","), *part.servers.values()) if part.place != CLUSTER else ():
-            if address and int(address.rpartition(":")[2]) > 65535:
-                yield f"{kind}: {address}: a port is at most 65535"
-        if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
-            yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
-        from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
-        if from_container and part.place != CONTAINERS:
-            yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
-        if not all(secret for secret, _ in part.sources.values()):
-            yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
-        if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
-            yield f"{kind}.keys.{AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
-        for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
-            try:
-                shlex.split(part.written.get(key, ""))
-            except ValueError:
-                yield f"{kind}.{key}: close its quotes"
-        yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
-        yield from _unknown_libraries(part)
-        if (owner := part.entry.account_of) and owner not in parts:
-            yield f"{kind}: it uses the account of {owner}, so describe that too"
+    for part in parts.values():
+        yield from _in_entry(part, parts, only_read)
     yield from _checked_by_others(parts)
     yield from path_keys.mistakes(parts.paths, parts.namespaces)
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
+
+
+def _in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
+    """Yield the contradictions within one entry."""
+    kind = part.kind
+    if part.place == ENDPOINT and kind not in plugins.installed("stores"):
+        yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
+    if part.place in (MACHINES, PROCESSES) and not only_read:
+        yield from _missing_commands(part)
+    if "," in part.service and not part.entry.has_data:
+        yield f"{kind}.service: only a store takes a list; name one host"
+    if "," in part.service and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
+        yield f"{kind}.{ENDPOINT}: name one host, the one for writes"
+    for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
+        yield f"{kind}.port: {stranger} is not one of its {part.place}"
+    for address in (*part.service.split(","), *part.servers.values()) if part.place != CLUSTER else ():
+        if address and int(address.rpartition(":")[2]) > 65535:
+            yield f"{kind}: {address}: a port is at most 65535"
+    if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
+        yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
+    from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
+    if from_container and part.place != CONTAINERS:
+        yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
+    if not all(secret for secret, _ in part.sources.values()):
+        yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
+    if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
+        yield f"{kind}.keys.{AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
+    for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
+        try:
+            shlex.split(part.written.get(key, ""))
+        except ValueError:
+            yield f"{kind}.{key}: close its quotes"
+    yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
+    yield from _unknown_libraries(part)
+    if (owner := part.entry.account_of) and owner not in parts:
+        yield f"{kind}: it uses the account of {owner}, so describe that too"
 
 
 def _checked_by_others(parts: Parts) -> Iterator[str]:
@@ -110,6 +121,7 @@ def _checked_by_others(parts: Parts) -> Iterator[str]:
 
 
 def _unknown_libraries(part: Part) -> Iterator[str]:
+    """Yield a line for each client library in an entry that none of the store's test clients uses."""
     if (named := part.written.get(LIBRARIES, NO_LIBRARY)) == NO_LIBRARY:
         return
     clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
@@ -119,7 +131,7 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
         yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
 
 
-def _unmanaged(part: Part) -> Iterator[str]:
+def _missing_commands(part: Part) -> Iterator[str]:
     """Yield what an entry lacks to find and to start its servers."""
     commands = [key for key in ("pid_file", "start", "stop") if key in part.written]
     if "unit" in part.written and commands:

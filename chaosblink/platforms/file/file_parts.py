@@ -1,4 +1,8 @@
-"""The entries of a platform file that has been read, and the services that they describe."""
+"""The entries of a platform file after it has been read and checked.
+
+A platform file is the YAML in which the user describes their servers. A `Part` is its entry for one kind of server, and
+`Parts` is the whole file. `Part.for_clients` turns an entry into the `Service` with which our clients connect.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ from chaosblink.system.state import write_private
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """One entry of the file, with defaults; `written` has only the keys that the file has."""
+    """One entry of the file, with defaults. docs/reference/platform-file.md explains the keys."""
 
     kind: str
     namespace: str = ""
@@ -31,14 +35,16 @@ class Part:
     back_within: str = "30s"
     redundant_within: str = "120s"
     written: dict[str, Any] = field(default_factory=dict)
+    """The entry as the file has it. It also holds the keys that have no field here."""
     keys: dict[str, str] = field(default_factory=dict)
+    """In a cluster, the Secret's key for each value of the account."""
     may_lose: str = ""
     hand_over: str = ""
     log: str | bool = True
 
     @property
     def entry(self) -> type[Entry]:
-        """What its product declares."""
+        """The keys and the account that this kind of server takes, as its product declares them."""
         return components.entry_of(self.kind)
 
     @property
@@ -55,7 +61,7 @@ class Part:
         return {key: self.written[key] for key in named if key in self.written}
 
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
-        """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
+        """Return how clients connect at this address, and write the secrets among `values` to the `private` folder."""
         settings, secrets = self.entry.for_clients(values, host)
         passed = ("hand_over", AFTER_START, ENDPOINT, LIBRARIES, *FACTS)
         settings |= {key: self.written[key] for key in passed if key in self.written}
@@ -67,7 +73,7 @@ class Part:
 
     @property
     def place(self) -> str:
-        """Where the servers run; the keys of a place outside a cluster are read from the entry as it was written."""
+        """Where the servers run: in a cluster, in containers, on machines, as processes, or behind an endpoint."""
         return place_of(self.written)
 
     @property
@@ -80,7 +86,7 @@ class Part:
 
     @property
     def names(self) -> list[str]:
-        """The names by which a run's records refer to its servers and their data."""
+        """The names by which a run's records refer to its servers and their data. They are not redacted as secrets."""
         settings = (str(self.written.get(key, "")) for key in self.entry.settings)
         places = [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector]
         return [f"{self.kind}-1", *places, *settings]  # a store's paths begin with its first set
@@ -152,7 +158,7 @@ def own_ports(entry: dict[str, Any]) -> dict[str, int]:
 
 
 def with_shared_accounts(services: Services) -> Services:
-    """Give each product without an account of its own that of the product behind it."""
+    """Give each kind of server without its own account, such as a pooler, that of the server behind it."""
     owners = {kind: components.entry_of(kind).account_of for kind in services}
     return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
 

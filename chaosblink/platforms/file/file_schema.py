@@ -1,4 +1,9 @@
-"""The keys of a platform file, and the values that each takes."""
+"""Builds the JSON Schema that checks a platform file, the YAML in which the user describes their servers.
+
+The file has one entry for each kind of server, and a few other keys (`BESIDES_SERVERS`). The keys of an entry depend on
+its product and on the place where its servers run, so `schema` is built for the file at hand. It sees values that are
+already normalised, such as `120s` for `2m`. Each `description` completes the error message "it takes ...".
+"""
 
 from __future__ import annotations
 
@@ -26,11 +31,13 @@ from chaosblink.platforms.file.place_keys import (
 from chaosblink.system.schemas import Schema
 
 BOUNDS = ("back_within", "redundant_within")
+"""The keys that limit the outage, and the time until the servers are redundant again."""
 LOSS = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
 RULES_OFF = "rules_off"
 """The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
 PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
+"""The keys for requests to the user's own application, for their load test, and for our clients' rates."""
 NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
 """The file's keys that are not a kind of server."""
 
@@ -49,15 +56,17 @@ KEYS: dict[str, Schema] = {
     **dict.fromkeys(("contains", "body"), text(r"[^\x00]+", "a text")),
     "limit": text(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
 }
+"""The schemas of the keys that several entries or paths share."""
 PATH = path_keys.schema(KEYS)
+"""The schema of one entry of `paths`."""
 PATH_KEYS: dict[str, Schema] = PATH["properties"]
 
 
 def _entry(name: str, written: dict[str, Any], only_read: bool) -> Schema:
     """Return the schema of a kind's entry in the place that it names."""
     place = place_of(written)
-    entry, own = components.entry_of(name), PLACES[place].keys
-    takes = {
+    entry, of_place = components.entry_of(name), PLACES[place].keys
+    is_allowed = {
         "service": entry.has_service or entry.may_have_service,
         "secret": not entry.account_of,
         LOSS: entry.takes_may_lose,
@@ -65,16 +74,16 @@ def _entry(name: str, written: dict[str, Any], only_read: bool) -> Schema:
         **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
     }
     if place == ENDPOINT:
-        takes |= dict.fromkeys(("port", "hand_over", "redundant_within", UNLISTED), False)
+        is_allowed |= dict.fromkeys(("port", "hand_over", "redundant_within", UNLISTED), False)
     usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *FACTS)}
     settings = {key: setting for key, setting in entry.settings.items() if setting.in_cluster or place != CLUSTER}
     properties = {key: text(setting.pattern, setting.description) for key, setting in settings.items()}
-    properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}
+    properties |= {key: schema for key, schema in (usual | of_place).items() if is_allowed.get(key, True)}
     if entry.has_data:
         properties[LIBRARIES] = KEYS[LIBRARIES]
     if place in (CONTAINERS, MACHINES):
-        each = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
-        properties["port"] = KEYS["port"] | each | {"description": "a port's number, or one for each server"}
+        per_server = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
+        properties["port"] = KEYS["port"] | per_server | {"description": "a port's number, or one for each server"}
     secrets = (*entry.account, *entry.optional_account)
     if place == CLUSTER:
         key = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")

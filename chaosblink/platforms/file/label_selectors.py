@@ -6,8 +6,11 @@ import re
 
 _KEY, _VALUE = r"[\w./-]+", r"[\w.-]+"
 _SET = rf" +(in|notin) *\( *({_VALUE} *)?(, *({_VALUE} *)?)*\)"
+"""The end of a term such as `tier in (web, db)`."""
 _TERM = rf" *(! *{_KEY}|{_KEY}( *(==?|!=)( *{_VALUE})?| *[<>] *\d+|{_SET})?) *"
+"""One of `!key`, `key`, `key=value`, `key!=value`, `key>1`, or a key with a set."""
 PATTERN = rf"{_TERM}(,{_TERM})*"
+"""A whole selector: terms with commas between them, all of which must hold."""
 _PARTS = re.compile(rf"(!?) *({_KEY}) *(==?|!=|[<>]|in\b|notin\b|) *(\([^)]*\)|[\w.-]*)")
 
 
@@ -17,12 +20,19 @@ def selects(selector: str, labels: dict[str, str]) -> bool:
 
 
 def _terms(selector: str) -> list[tuple[str, str, str]]:
-    return [(key, absent or sign, values) for absent, key, sign, values in _PARTS.findall(selector)]
+    """Return each term's key, operator and operand. The operator of `key` is empty, and that of `!key` is `!`."""
+    return [(key, absent or operator, operand) for absent, key, operator, operand in _PARTS.findall(selector)]
 
 
-def _holds(value: str | None, sign: str, values: str) -> bool:
-    if sign in ("", "!"):
-        return (value is None) == (sign == "!")
-    if sign in ("<", ">"):
-        return bool(value and value.isdecimal() and (int(value) - int(values)) * (1 if sign == ">" else -1) > 0)
-    return (value in [each.strip() for each in values.strip("()").split(",")]) != (sign in ("!=", "notin"))
+def _holds(value: str | None, operator: str, operand: str) -> bool:
+    """Return whether one term holds for a label's value, which is None if the object lacks that label."""
+    if operator == "":
+        return value is not None
+    if operator == "!":
+        return value is None
+    if operator in ("<", ">"):
+        if not (value and value.isdecimal()):
+            return False
+        return int(value) > int(operand) if operator == ">" else int(value) < int(operand)
+    is_listed = value in [choice.strip() for choice in operand.strip("()").split(",")]
+    return not is_listed if operator in ("!=", "notin") else is_listed

@@ -1,4 +1,8 @@
-"""What a platform's description says about its experiments: bounds, how long faults last, what must recover."""
+"""The settings that a platform file gives its experiments: time limits, how long faults last, what must recover.
+
+A server's entry sets the limits for all experiments on that server. The key `experiments` overrides them, and adds
+further settings, for the experiments whose names match a pattern. `Description.settings` merges both.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,10 @@ from chaosblink.system.text_files import FileError
 EXPERIMENTS = "experiments"
 """The key of a platform file whose entries hold settings for the experiments that match a name or pattern."""
 BOUNDS = ("back_within", "redundant_within", "may_lose")
+"""The limits that a server's entry may set."""
 LONGEST_S = 999
 BOUNDS_HELD = 2
-"""A bound has clearly passed when a leader's fault has lasted this many times as long."""
+"""If no failover comes, a fault on a leader is held for this many times `back_within` before we give up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,8 +33,11 @@ class Settings:
     """The settings of one experiment on one platform. Times are in seconds."""
 
     back_within: int = 30
+    """The longest outage that clients may see."""
     redundant_within: int = 120
+    """The longest time until the component could survive another failure."""
     may_lose: int = 0
+    """Writes that were acknowledged this long before the fault may be lost."""
     hold_for: int = 0
     """How long a fault lasts. A leader's fault lasts at least that long, and then until the clients are served."""
     ttl: int = 0
@@ -39,7 +47,7 @@ class Settings:
     redis_wait: bool = False
     """Whether writers have each write confirmed by a replica."""
     victim: str = ""
-    """Another selector than that of the experiment's role."""
+    """Selects the server to hit, instead of the role that the experiment names."""
     redundant_with: tuple[str, ...] = ()
     """Further components that must be redundant before and after the fault."""
     cluster_probes: tuple[dict[str, Any], ...] = ()
@@ -47,13 +55,13 @@ class Settings:
     configuration: Mapping[str, Any] = field(default_factory=dict)
     """Other values for the `configuration` of a method."""
     total_outage: int = 0
-    """The limit on the sum of a watched maintenance's interruptions; 0 for none."""
+    """The limit on the sum of all interruptions during a user's maintenance command; 0 for none."""
 
 
 def _seconds(value: Any) -> int:
-    if not 0 < (found := scalars.whole_duration(value)) <= LONGEST_S:
+    if not 0 < (chosen := scalars.whole_duration(value)) <= LONGEST_S:
         raise ValueError(f"1 to {LONGEST_S} seconds")
-    return found
+    return chosen
 
 
 def _components(names: Any) -> tuple[str, ...]:
@@ -73,6 +81,7 @@ READERS: dict[str, Callable[[Any], Any]] = {
     "cluster_probes": tuple,
     "configuration": dict,
 }
+"""For each setting, the function that converts its value, or raises ValueError with what it takes."""
 TEXT: Schema = {"type": "string", "description": "a text"}
 PROBE = mapping(
     {"name": TEXT, "module": TEXT, "func": TEXT, "arguments": {"type": "object"}},
@@ -91,21 +100,21 @@ SETTINGS_SCHEMA: Schema = {"type": "object", "additionalProperties": mapping(KEY
 
 
 def settings_in(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
-    """Return the settings among an entry's keys, with their types; FileError names a doubtful one after `place`."""
-    found = {}
+    """Return the settings among an entry's keys, converted; FileError names a bad one, with the prefix `place`."""
+    chosen = {}
     for key in (key for key in READERS if key in entry):
         try:
-            found[key] = READERS[key](entry[key])
+            chosen[key] = READERS[key](entry[key])
         except ValueError as wanted:
             raise FileError(f"{place}{key} takes {wanted}, not {entry[key]!r}") from None
-    return found
+    return chosen
 
 
 class Description:
     """The content of a platform file, as far as it decides about experiments and their promises."""
 
     def __init__(self, content: Mapping[str, Any]) -> None:
-        """FileError for a doubtful setting."""
+        """Read the settings; FileError names one with a bad value."""
         self.paths: Mapping[str, Mapping[str, Any]] = content.get("paths", {})
         self.has_locustfile = bool(content.get("locustfile"))
         self._by_component = {
@@ -128,8 +137,8 @@ class Description:
 
     def settings(self, component: str, experiment: str = "") -> Settings:
         """Return a component's bounds, changed by each pattern that matches the experiment; the last one wins."""
-        found = dict(self._by_component.get(component, {}))
+        chosen = dict(self._by_component.get(component, {}))
         for pattern, settings in self._by_pattern.items():
             if fnmatchcase(experiment, pattern):
-                found |= settings
-        return Settings(**found)
+                chosen |= settings
+        return Settings(**chosen)

@@ -1,4 +1,11 @@
-"""What a platform file may say about the user's own application, and where its secrets come from."""
+"""The key `paths` of a platform file: HTTP requests to the user's own application, which we repeat during a fault.
+
+A path is one request. It may have two more: a `login` that comes first, and a `read_back` that later looks for each
+acknowledged write. A secret in them is written as its *source*, such as `env:TOKEN` or `secret:NAME/KEY`.
+
+This module has the paths' schema, finds the mistakes that the schema misses, and fills in the secrets for the client
+(`service_of`).
+"""
 
 from __future__ import annotations
 
@@ -28,9 +35,15 @@ ASSIGNED = re.compile(r"\{(?:location|answer(?:\.[\w@$-]+)*)\}")
 FROM_LOGIN = re.compile(r"\{(?:login(?:\.[\w@$-]+)*|cookie\.[\w.-]+)\}")
 """Stands for a field of the login's answer, or for a cookie that it has set."""
 LOGIN, ACCOUNT, FINDS_OLD = "login", "account", "finds_old_writes"
+"""Keys of a path. The last one belongs to `read_back`."""
 PAIR = ("tls.crt", "tls.key")
+"""The values of a path's `account` that make up a client certificate."""
 CERTIFICATE, SECRETS, NOTES, RENEWED = "certificate", "secrets", "notes", "renewed"
-"""In a path's service: the files with that pair, with its secrets and with notes, and the headers from user's files."""
+"""What `service_of` hands to the client.
+
+The first three are private files: for the client certificate, for the secrets that must be redacted, and for the
+client's notes. The last lists the headers that the client reads again from the user's files.
+"""
 HEADERS = "headers"
 """The key of a request's headers, and the private file that has them with their secrets filled in."""
 GONE = [404, 410]
@@ -96,7 +109,7 @@ def _as_json(node: Any) -> Any:
 
 
 def _requests(path: Request) -> Iterator[tuple[str, Request]]:
-    """Yield the path's requests, each with the start of its keys."""
+    """Yield each request of a path, with the prefix of its keys in messages, such as `login.`."""
     yield "", path
     yield from ((f"{key}.", path[key]) for key in (READ_BACK, LOGIN) if isinstance(path.get(key), dict))
 
@@ -122,13 +135,14 @@ def mistakes(paths: Paths, namespaces: list[str]) -> Iterator[str]:
 
 
 def _sent(request: Request) -> str:
+    """Return all that a request sends as one text, in which to look for placeholders."""
     return f"{request['url']} {request.get('body')} {request.get(HEADERS)}"
 
 
 def _wrong_read_back(path: Request) -> Iterator[str]:
-    if not (back := path.get(READ_BACK)):
+    if not (read_back := path.get(READ_BACK)):
         return
-    assigned = {*ASSIGNED.findall(_sent(back))}
+    assigned = {*ASSIGNED.findall(_sent(read_back))}
     if ID not in _sent(path):
         why = (
             "because a failover may give a lost write's number to another"
@@ -136,11 +150,11 @@ def _wrong_read_back(path: Request) -> Iterator[str]:
             else "so that each write can be found"
         )
         yield f'url: write "{ID}" into it or the body, {why}'
-    if ID not in _sent(back) and not assigned:
+    if ID not in _sent(read_back) and not assigned:
         yield f'{READ_BACK}.url: write "{ID}" into it or the body, or "{{answer.id}}" if the server assigns the id'
-    if LOCATION in assigned and back["url"] != LOCATION:
+    if LOCATION in assigned and read_back["url"] != LOCATION:
         yield f'{READ_BACK}.url: "{LOCATION}" must be the whole URL'
-    if back.get("status", 200) in ([back["missing"]] if "missing" in back else GONE):
+    if read_back.get("status", 200) in ([read_back["missing"]] if "missing" in read_back else GONE):
         yield f"{READ_BACK}: `status` and `missing` must differ; to tell by the text, use `contains`"
 
 
@@ -247,6 +261,8 @@ def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
 
 
 def _settings(path: Request) -> dict[str, str]:
+    """Return a path's keys as texts, without those that may hold a secret."""
+
     def texts(request: Request, *secret: str) -> dict[str, str]:
         return {key: str(value) for key, value in request.items() if key not in secret}
 
@@ -257,7 +273,10 @@ def _settings(path: Request) -> dict[str, str]:
 
 
 def _headers(path: Request, line: Callable[[str, str], str], directory: str) -> tuple[Request, Request]:
-    """Return each request's headers with their secrets, and those of them that its client reads again from a file."""
+    """Return the headers of each request with their secrets filled in, and those whose secret is in a file.
+
+    `line` reads a secret. For one in a file, the result has the header, the text before the secret, and the file.
+    """
     headers: Request = {}
     renewed: Request = {}
     for prefix, request in _requests(path):
@@ -272,6 +291,8 @@ def _headers(path: Request, line: Callable[[str, str], str], directory: str) -> 
 
 
 def _login_body(body: str, line: Callable[[str, str], str]) -> str:
+    """Return a login's body with its secrets filled in, escaped for JSON or for a form."""
+
     def filled(source: re.Match[str]) -> str:
         secret = line(f"{LOGIN}.body", source[0])
         return json.dumps(secret)[1:-1] if body[source.start() - 1] == '"' else quote_plus(secret)

@@ -1,4 +1,8 @@
-"""The keys with which an entry of a platform file says where its servers run, and where their accounts come from."""
+"""The keys with which an entry of a platform file says where its servers run, as JSON Schemas.
+
+A platform file is the YAML in which the user describes their servers. An entry's *place* is one of `PLACES`: a
+Kubernetes cluster, containers, machines that we reach by ssh, local processes, or the endpoint of a managed service.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +15,9 @@ from chaosblink.system.schemas import Schema
 
 CLUSTER, CONTAINERS, MACHINES, PROCESSES = "kubernetes", "containers", "machines", "processes"
 FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
-"""The fault of a managed service and the key of its command, and the key of the time in which it must show."""
+"""The keys for the command that makes a managed service fail over, and for the time that this may take."""
 AFTER_START = "after_start"
-"""The key of the command that helps a server after the suite has started it again."""
+"""The key for a command that we run after restarting a server, for example to unseal it."""
 AFTER_START_INPUT = "after_start_input"
 """In a cluster, the secret that this command reads from its standard input."""
 LOG = "log"
@@ -34,6 +38,7 @@ def mapping(properties: dict[str, Schema], description: str = "", required: Iter
 
 
 NAME = "[a-z0-9][a-z0-9.-]*"
+"""The name of a Kubernetes object."""
 SERVER = r"\w[\w.-]*"
 """A container, process or host. It never begins with a dash, so no program takes it for an option."""
 DESTINATION = rf"({SERVER}@)?{SERVER}"
@@ -46,6 +51,7 @@ SOURCE = text(
     r"(env|container):[A-Za-z_]\w*|container:--\w[\w-]*|file:[^\x00-\x1f]+",
     "env:VARIABLE, file:PATH or container:VARIABLE",
 )
+"""Says where a secret is. The file never holds the secret itself."""
 
 
 def _servers(name: str, hint: str) -> Schema:
@@ -78,6 +84,7 @@ _OUTSIDE: dict[str, Schema] = {
     | {"type": ["string", "boolean"]},
     "sudo": {"type": "boolean", "description": "true or false"},
 }
+"""The keys of every place that is no cluster and no endpoint."""
 _BY_SSH = _OUTSIDE | {"ssh_config": FILE}
 _PID_FILE = text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths")
 _BY_COMMANDS = {
@@ -86,6 +93,7 @@ _BY_COMMANDS = {
     "start": COMMAND,
     "stop": COMMAND,
 }
+"""The keys that say how to find, start and stop a server that is no container."""
 PLACES = {
     CONTAINERS: Place(
         (CONTAINERS,),

@@ -1,4 +1,8 @@
-"""Reads the file that describes a platform (docs/reference/platform-file.md)."""
+"""Reads a platform file, the YAML in which the user describes their servers (docs/reference/platform-file.md).
+
+`read` takes four steps. It expands connection URLs into plain keys, normalises values such as `2m`, checks the result
+against the schema, and looks for keys that contradict each other. No error message repeats a possible secret.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from chaosblink import components
 from chaosblink.components.entry import TLS
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms.file import path_keys, server_keys, urls
-from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, nested, strangers
+from chaosblink.platforms.file.file_mistakes import all_sources, contradictions, misplaced_collections, unknown_kinds
 from chaosblink.platforms.file.file_parts import Part, Parts, environment, seconds, with_shared_accounts
 from chaosblink.platforms.file.file_schema import (
     ACCOUNT,
@@ -57,7 +61,7 @@ __all__ = [
     "with_shared_accounts",
 ]
 LARGEST = 2**16
-"""Bytes of a file; it travels to the run's pod in a Secret."""
+"""The most bytes of a file, because it travels to a run's pod in a Secret."""
 
 
 def read(path: Path, only_read: bool = False) -> Parts:
@@ -80,10 +84,14 @@ def read(path: Path, only_read: bool = False) -> Parts:
 
 
 def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
+    """Normalise and check a file's content, and return its entries; FileError names the first mistake.
+
+    `sources` says for each entry that had a URL where that URL is, so that its password can be read later.
+    """
     content = {str(name): _with_types(entry) for name, entry in content.items()}
     if (
-        wrong := next(strangers(content), "")
-        or next(nested(content), "")
+        wrong := next(unknown_kinds(content), "")
+        or next(misplaced_collections(content), "")
         or next(schemas.problems(content, schema(content, only_read)), "")
     ):
         raise FileError(f"{path}: {wrong}")
@@ -95,7 +103,7 @@ def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path |
 
 def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
-    plain, sources = dict(content), {}
+    expanded, sources = dict(content), {}
     for kind in (name for name in content if name not in NOT_SERVERS and name in components.describable()):
         entry = content[kind]
         for key in (each for each in ("service", ENDPOINT) if each in entry):
@@ -106,20 +114,21 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
                 elif place_of(entry) == CLUSTER:
                     raise ValueError("a URL needs an entry with containers, machines or processes; or write `endpoint`")
                 elif all_sources(entry.get(ACCOUNT, {})):
-                    plain[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
+                    expanded[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
         if kind not in sources and all_sources(entry.get(ACCOUNT)):
-            its = components.entry_of(kind)
+            declared = components.entry_of(kind)
             try:
-                plain[kind] = urls.with_url_values(its, entry, its.from_caller(entry))
+                expanded[kind] = urls.with_url_values(declared, entry, declared.from_caller(entry))
             except ValueError as error:
                 raise FileError(f"{path}: {kind}: {error}") from None
-    return plain, sources
+    return expanded, sources
 
 
 def _with_types(entry: Any) -> Any:
+    """Return an entry with each value normalised, also in its nested mappings."""
     if not isinstance(entry, dict):
         return entry
     inner = {key for key, each in entry.items() if isinstance(each, dict) and key not in ("port", path_keys.HEADERS)}
@@ -140,9 +149,8 @@ def _typed(key: str, value: Any) -> Any:
         if key in ("service", ENDPOINT) and isinstance(value, list | str):
             return ",".join(str(each).strip() for each in (value.split(",") if isinstance(value, str) else value))
         if key == LIBRARIES and isinstance(value, list | str):
-            return (
-                (value if isinstance(value, str) else ",".join(map(str, value)) or NO_LIBRARY).lower().replace(" ", "")
-            )
+            names = value if isinstance(value, str) else ",".join(map(str, value)) or NO_LIBRARY
+            return names.lower().replace(" ", "")
         if key == "port" and isinstance(value, dict):
             return {str(server): _typed(key, each) for server, each in value.items()}
         if key in (UNLISTED, "port", "status", "missing"):

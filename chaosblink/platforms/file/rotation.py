@@ -1,7 +1,11 @@
-"""Reads the file of a secret or a certificate again, because the user may replace it during a run.
+"""Lets our clients follow a secret or a certificate that the user replaces during a run.
 
-Clients read a private copy of each secret. Beside it, one file says where the secret came from, and another keeps its
-former values, which must stay out of the recording too.
+Clients read a private *copy* of each secret, and `copy` is always its path. When a server refuses a login, the client
+calls `renewed`, which reads the user's original file again. Three files may lie beside a copy:
+
+- `.source` says where the original is.
+- `.former` keeps earlier values, which must be redacted from the run's records too.
+- `.user` is the copy of a password's user name, if that can change together with it.
 """
 
 from __future__ import annotations
@@ -13,7 +17,6 @@ import ssl
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +28,7 @@ from chaosblink.system.state import write_private
 
 _CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
 _USER = ".user"
-"""The ending of the file, beside a password's copy, with the name of its user. Vault leases both together."""
+"""The ending of the user name's copy."""
 
 
 def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
@@ -52,7 +55,7 @@ def note_user(copy: str, name: str, source: str, directory: str, url_of: str = "
         write_private(Path(own), name.encode())
 
 
-def user(copy: str) -> str:
+def current_user(copy: str) -> str:
     """Return the user that goes with a password's copy; empty unless it is renewed from a file."""
     try:
         return Path(copy + _USER).read_text(encoding="utf-8") if copy else ""
@@ -62,7 +65,7 @@ def user(copy: str) -> str:
 
 def renewed_user(copy: str, refused: str) -> str:
     """Return the user to try in place of a refused one, as `renewed` does."""
-    return renewed(copy + _USER, refused) if user(copy) else ""
+    return renewed(copy + _USER, refused) if current_user(copy) else ""
 
 
 def is_followed(copy: str) -> bool:
@@ -86,8 +89,11 @@ def renew_certificates(service: Service) -> None:
     newer = {copies[copy]: text for copy, text in latest.items() if text != copies[copy]}
     if newer and _fit_together(latest.values()):
         for copy in copies.keys() - {service.ca_file}:  # a product may also keep a certificate and its key in one file
-            if (text := reduce(lambda text, pair: text.replace(*pair), newer.items(), copies[copy])) != copies[copy]:
-                _replace(copy, text)
+            updated = copies[copy]
+            for old, new in newer.items():
+                updated = updated.replace(old, new)
+            if updated != copies[copy]:
+                _replace(copy, updated)
 
 
 def _fit_together(files: Iterable[str]) -> bool:
@@ -108,6 +114,7 @@ def _fit_together(files: Iterable[str]) -> bool:
 
 
 def _replace(copy: str, latest: str) -> None:
+    """Replace a copy atomically, and keep its former value."""
     if (former := Path(copy).read_text(encoding="utf-8")) != latest:
         with open(f"{copy}.former", "a", encoding="utf-8", opener=_private) as file:
             file.write(f"{former}\n")
@@ -122,6 +129,7 @@ def other_values(copy: str) -> list[str]:
 
 
 def _latest(copy: str) -> str:
+    """Return what a copy's original holds now; empty if it has none, or if that cannot be read."""
     if not copy:
         return ""
     try:
@@ -137,4 +145,5 @@ def _latest(copy: str) -> str:
 
 
 def _private(path: str, flags: int) -> int:
+    """Open a file so that only we can read it."""
     return os.open(path, flags, 0o600)

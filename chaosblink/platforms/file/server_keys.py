@@ -1,4 +1,11 @@
-"""The keys of a platform file for servers that are no store, for groups, and for accepted single points of failure."""
+"""The keys of a platform file that serve the search for single points of failure.
+
+- `servers` lists further servers that hold no data which we check, such as proxies. We only take them away.
+- `groups` names sets of servers that fail together, such as a zone.
+- `accepted_single_points` lists those whose loss the user accepts.
+
+Each server and group gets experiments that begin with its name, so those names must not collide with others.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +32,7 @@ from chaosblink.platforms.file.place_keys import (
 from chaosblink.system.schemas import Schema
 
 GROUPS, ACCEPTED, READY = "groups", "accepted_single_points", "ready"
+"""Two keys of the file, and the key of an entry for the command that tells when a server is ready."""
 CLIENT = "client"
 """The key that says whether an entry's servers stay on the clients' side of a partition."""
 KEYS = (SERVERS, GROUPS, ACCEPTED)
@@ -32,10 +40,11 @@ EACH, ONE = "each-server", "server"
 """How the names of experiments begin that take away each server in turn, or one server by its name."""
 OWN_NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
 FOR_CLIENTS = ("service", "secret")
+"""The keys that such an entry does not take, because no client of ours connects to it."""
 
 
 def entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
-    """Return the entries of `servers` by their component."""
+    """Return the entries under `servers`, each by the name of the component that it becomes."""
     return {f"{PREFIX}{name}": entry for name, entry in content.get(SERVERS, {}).items()}
 
 
@@ -68,7 +77,7 @@ def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
 
 
 def is_taken(name: str, kinds: Iterable[str]) -> bool:
-    """Return whether other experiments of a file with these components begin with a name."""
+    """Return whether a name is already the beginning of an experiment for these kinds of server."""
     taken = {EACH, ONE}
     for kind in (components.KNOWN[each] for each in kinds):
         roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]

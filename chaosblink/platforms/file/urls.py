@@ -1,4 +1,9 @@
-"""Reads a connection URL, as in `service: env:DATABASE_URL`. No message quotes it, because it may hold a password."""
+"""Reads a connection URL in a platform file, as in `service: env:DATABASE_URL`.
+
+`expand_url` replaces it with the plain keys that the user could have written. The password is left where it is, and
+`password` fetches it when a client needs it. No message quotes a URL, because it may hold that password. Everywhere,
+`kind` is the product's `Entry`, which knows the schemes and options of its URLs.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +21,12 @@ from chaosblink.system.redaction import LEFT_OUT, is_ordinary
 FROM_URL = "from_url"
 """The key under which an entry that was read names its URL's source. The password is read from there when needed."""
 SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
-"""A host may be called `env` too, but then a port follows."""
+"""Says where a URL is: `env:VARIABLE` or `file:PATH`. A host may be called `env` too, but then a port follows."""
 URL = re.compile(
     r"(?:jdbc:)?(?P<scheme>\w+)(?:\+(?P<driver>\w+))?://(?:(?P<account>[^/?]*)@)?"
     r"(?P<hosts>[^/?@]*)(?:/(?P<path>[^?@]*))?(?:\?(?P<query>.*))?"
 )
-"""Also with the driver's name, as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
+"""A URL, also with a driver's name as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
 LINE = re.compile(r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$""")
 """A URL alone, or as a variable's value in a `.env` file. python-dotenv would cut a URL alone at its first = or #."""
 _USUAL_NAME = re.compile(r"[A-Z_][A-Z0-9_]*|[/.~].*|.*\.[a-z]{2,4}")
@@ -49,24 +54,27 @@ def is_url(written: Any) -> bool:
 
 
 def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
-    """Return an entry with all that the URL in `key` says, except the password; ValueError with the next step.
+    """Return an entry with the hosts and settings of the URL in `key`; ValueError tells the user what to do.
 
-    The entry's own keys come first. The first run's question then shows the hosts, and is asked again if they change.
+    The password is left out, and the entry's own keys win. The hosts are written into the entry, so that the user's
+    consent to a run covers them, and is asked for again if they change.
     """
     written = entry[key]
     url = read_url(kind, written, directory)
-    said = kind.from_url(url)
-    if said.pop("password", "") and not SOURCE.fullmatch(written):
+    from_url = kind.from_url(url)
+    if from_url.pop("password", "") and not SOURCE.fullmatch(written):
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
-    return with_url_values(kind, entry, said) | {key: ",".join(authority(*each) for each in url.hosts)}
+    return with_url_values(kind, entry, from_url) | {key: ",".join(authority(*each) for each in url.hosts)}
 
 
-def with_url_values(kind: type[Entry], entry: dict[str, Any], said: Values) -> dict[str, Any]:
-    """Return an entry with the settings and files of `Entry.from_url` that it does not name itself."""
-    files = {name: f"file:{value}" for name, value in said.items() if name not in kind.settings}
+def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: Values) -> dict[str, Any]:
+    """Return an entry with those settings and files from `Entry.from_url` that it does not set itself."""
+    files = {name: f"file:{value}" for name, value in from_url.items() if name not in kind.settings}
     account = {"account": files | entry.get("account", {})} if files else {}
     settings = {
-        name: value for name, value in said.items() if name in kind.settings and name not in entry.get("account", {})
+        name: value
+        for name, value in from_url.items()
+        if name in kind.settings and name not in entry.get("account", {})
     }
     return settings | entry | account
 
@@ -82,6 +90,7 @@ def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
 
 
 def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
+    """Parse a URL, or the one of this product in a variable or a file; ValueError tells the user what to do."""
     if not kind.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
     text = value_of(written, directory) if SOURCE.fullmatch(written) else written
@@ -100,6 +109,7 @@ def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
     options = {unquote(name): unquote(value) for name, _, value in pairs}
     for key in options.keys() & {"host", "port"}:  # SQLAlchemy repeats them for a list of hosts
         options[key] = ",".join(unquote(value) for name, _, value in pairs if unquote(name) == key)
+    # The options override the account and the hosts, as they do in libpq.
     user, _, secret = map(unquote, (parts["account"] or "").partition(":"))
     scheme = parts["scheme"].lower()
     hosts = _hosts(options.get("host") or unquote(parts["hosts"]), options.get("port") or str(kind.schemes[scheme]))
@@ -110,7 +120,7 @@ def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
 
 def _hosts(written: str, ports: str) -> list[tuple[str, int]]:
     """Return the hosts of `a,b:5433`. `ports` has one port for all hosts without their own, or one for each."""
-    hosts, usual, found = written.split(","), ports.split(","), []
+    hosts, usual, places = written.split(","), ports.split(","), []
     for number, host in enumerate(hosts):
         if not host or host.startswith("/"):
             raise ValueError("its URL names no host; a Unix socket cannot be tested, so name a host and a port")
@@ -118,5 +128,5 @@ def _hosts(written: str, ports: str) -> list[tuple[str, int]]:
         name, _, port = whole.rpartition(":")
         if not re.fullmatch(ADDRESS, whole, re.ASCII) or int(port) > 65535:
             raise ValueError(MALFORMED)
-        found.append((name.strip("[]"), int(port)))
-    return found
+        places.append((name.strip("[]"), int(port)))
+    return places

@@ -180,7 +180,7 @@ def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Co
     if not link.pgconn.used_password or not (end := _names(link, PASSWORD, demand.run_s)):
         return
     expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
-    if not rotation.user(route.password_file):
+    if not rotation.current_user(route.password_file):
         yield Obstacle(f"{expires}; extend its VALID UNTIL, or keep a leased account's current URL in a `file:`")
     elif link.execute("SELECT WHERE current_user = session_user").rowcount:
         owner = "it would own our tables, which keeps it from being dropped"

@@ -23,12 +23,12 @@ from chaosblink.discovery.members import (
     Cluster,
     Member,
     first_answer,
+    first_set_variable,
     is_a_member,
     located,
     machines,
     runs_here,
     seen_from_here,
-    variable,
     web_client,
 )
 from chaosblink.instances import Instance, PlatformError, authority, one_line
@@ -233,8 +233,10 @@ def _seen(login: _Login, at: Member) -> _Seen:
 
 def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], dict[str, Any]]:
     """Return the cluster's name, its members with the leader first, and the entry's keys for the API."""
-    files = {key: CALLERS.get(variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
-    logins = {key: variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")}
+    files = {key: CALLERS.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
+    logins = {
+        key: first_set_variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")
+    }
 
     def ask(host: str, port: int) -> tuple[str, list[Member], dict[str, Any]]:
         account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
@@ -268,9 +270,11 @@ def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[di
 
 def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
     """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
-    account = {key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if variable(name)}
-    place = {"etcd": CALLERS[name]} if (name := variable("ETCDCTL_ENDPOINTS")) else {}
-    if place and variable("ETCDCTL_USER") and variable("ETCDCTL_PASSWORD"):
+    account = {
+        key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if first_set_variable(name)
+    }
+    place = {"etcd": CALLERS[name]} if (name := first_set_variable("ETCDCTL_ENDPOINTS")) else {}
+    if place and first_set_variable("ETCDCTL_USER") and first_set_variable("ETCDCTL_PASSWORD"):
         account |= {"etcd_username": "env:ETCDCTL_USER", "etcd_password": "env:ETCDCTL_PASSWORD"}
     if "@" in place.get("etcd", ""):
         raise PlatformError("remove the login from ETCDCTL_ENDPOINTS")

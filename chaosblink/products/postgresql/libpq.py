@@ -247,7 +247,7 @@ def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], e
 def account_of(service: Service) -> tuple[str, str, str]:
     """Return the current user, database and password. The user is renewed first, so it is read last."""
     password = service.value("password")
-    user = rotation.user(service.files.get("password", "")) or service.value("username")
+    user = rotation.current_user(service.files.get("password", "")) or service.value("username")
     return user, service.value("dbname"), password
 
 
@@ -297,7 +297,7 @@ class PostgresqlRoute(Route):
     def credentials(self) -> tuple[str, str]:
         """Return the current user and password. The user is renewed first, so it is read last."""
         password = secret(self.password_file)
-        return rotation.user(self.password_file) or self.user, password
+        return rotation.current_user(self.password_file) or self.user, password
 
     def own(self, address: str, port: int) -> dict[str, str]:
         """Return the parameters that the description adds for a connection to this address."""

@@ -13,7 +13,7 @@ from redis.retry import Retry
 
 from chaosblink.components.entry import CA, TLS, Url, Values
 from chaosblink.components.server import PATIENCE_S, Server
-from chaosblink.discovery.members import Cluster, Member, first_answer, located, machines, runs_here, variable
+from chaosblink.discovery.members import Cluster, Member, first_answer, first_set_variable, located, machines, runs_here
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import URL_FILES, RedisEntry
@@ -62,11 +62,11 @@ def _known(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str
 
 
 def _watched(url: Url, said: Values, host: str, port: int) -> list[Cluster]:
-    usual, asked = variable(*_PASSWORDS) or _PASSWORDS[0], Member("", host, port)
+    usual, asked = first_set_variable(*_PASSWORDS) or _PASSWORDS[0], Member("", host, port)
     if url.username and not url.password:  # a name alone is a user here, because a password is no argument
         said = said | {"username": url.username, "password": ""}
     secrets = {usual: url.password or CALLERS.get(usual, ""), _OF_SENTINELS: CALLERS.get(_OF_SENTINELS, "")}
-    link, login = _logged_in(said, [asked], secrets, variable(_OF_SENTINELS) or usual)
+    link, login = _logged_in(said, [asked], secrets, first_set_variable(_OF_SENTINELS) or usual)
     with link:
         watched = {master["name"]: _known(link, master) for master in _masters(link, url.path.strip("/"))}
     found, is_here = [], runs_here(_PROGRAM, asked)
