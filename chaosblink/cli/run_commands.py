@@ -122,7 +122,7 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     from chaosblink.publish.earlier import Earlier
 
     promises.load()
-    if choices["find_load"] and _is_given("result"):
+    if choices["find_load"] and is_given("result"):
         raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
@@ -139,7 +139,8 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     return Options(**chosen), earlier
 
 
-def _is_given(option: str) -> bool:
+def is_given(option: str) -> bool:
+    """Return whether the user has typed this option, as opposed to its default or a variable."""
     context = click.get_current_context(silent=True)
     while context and context.get_parameter_source(option) is None:  # a plug-in's command may have called ours
         context = context.parent

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from chaosblink.platforms.file.platform_file import Parts
 
 _ORDER = ("title", "description", "tags", "configuration", "steady-state-hypothesis", "method", "rollbacks")
-_UNDO = {
+UNDO = {
     "type": "action",
     "name": "undo every fault that is left",
     "provider": {"type": "python", "module": "chaosblink.actions", "func": "revert"},
@@ -53,8 +53,8 @@ def show(experiment: str, file: Path | None) -> None:
 def _plain(chosen: Experiment) -> dict[str, Any]:
     """Return the content in the order of its execution. The copy shares no objects, so YAML needs no anchors."""
     content = json.loads(json.dumps(chosen.content, default=str))
-    if _UNDO not in content.setdefault("rollbacks", []):
-        content["rollbacks"].append(_UNDO)
+    if UNDO not in content.setdefault("rollbacks", []):
+        content["rollbacks"].append(UNDO)
     content.setdefault("runtime", {})["rollbacks"] = {"strategy": "always"}
     return {key: content[key] for key in (*_ORDER, *content) if key in content}
 

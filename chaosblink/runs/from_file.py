@@ -87,7 +87,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     parts, options = platform_file.read(file), options.settled()
     check_options(options, earlier)
     resolved = resolver.choose(options, parts, progress)
-    _refuse_if_nothing_runs(file, parts, resolved, "run")
+    refuse_if_nothing_runs(file, parts, resolved, "run")
     chosen = resolved.experiments
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
@@ -113,7 +113,7 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     """
     parts = platform_file.read(file)
     if len(usable(parts)) < len(parts):
-        _refuse_if_nothing_runs(file, parts, resolver.choose(Options(), parts), "tried")
+        refuse_if_nothing_runs(file, parts, resolver.choose(Options(), parts), "tried")
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
@@ -155,7 +155,7 @@ def rollback(name: str, file: Path) -> int:
     return 0
 
 
-def _refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved, verb: str) -> None:
+def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved, verb: str) -> None:
     """Raise PlatformError if no experiment can run. An unsupported mode is named before a missing entry."""
     if resolved.possible:
         return

@@ -88,7 +88,7 @@ def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path |
 
     `sources` says for each entry that had a URL where that URL is, so that its password can be read later.
     """
-    content = {str(name): _with_types(entry) for name, entry in content.items()}
+    content = {str(name): with_types(entry) for name, entry in content.items()}
     if (
         wrong := next(unknown_kinds(content), "")
         or next(misplaced_collections(content), "")
@@ -127,12 +127,12 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
     return expanded, sources
 
 
-def _with_types(entry: Any) -> Any:
+def with_types(entry: Any) -> Any:
     """Return an entry with each value normalised, also in its nested mappings."""
     if not isinstance(entry, dict):
         return entry
     inner = {key for key, each in entry.items() if isinstance(each, dict) and key not in ("port", path_keys.HEADERS)}
-    return {str(key): _with_types(each) if key in inner else _typed(key, each) for key, each in entry.items()}
+    return {str(key): with_types(each) if key in inner else _typed(key, each) for key, each in entry.items()}
 
 
 def _typed(key: str, value: Any) -> Any:

@@ -63,9 +63,9 @@ def _run(given: dict[str, Any], choices: dict[str, Any]) -> int:
     from blinkchamber.own_chart.run import run
     from chaosblink.conformance.charts.renderer import Chart
 
-    if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands._is_given(name)]:
+    if other := [flag for name, flag in _NOT_WITH_A_CHART.items() if run_commands.is_given(name)]:
         raise PlatformError(f"--chart tests a new kind cluster of its own: leave out {other[0]}")
-    if run_commands._is_given("target") and os.environ[TARGET] != "kind":
+    if run_commands.is_given("target") and os.environ[TARGET] != "kind":
         raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
     if not given["chart"]:
         raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")

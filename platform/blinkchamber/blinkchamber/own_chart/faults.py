@@ -83,7 +83,7 @@ def run(
     """
     parts, folders = platform_file.read(file), list[Path]()
     resolved = resolver.choose(options, parts, progress)
-    from_file._refuse_if_nothing_runs(Path("the file for --platform"), parts, resolved, "run")
+    from_file.refuse_if_nothing_runs(Path("the file for --platform"), parts, resolved, "run")
 
     def on_download(downloaded: list[Path]) -> None:
         folders.extend(sorted(downloaded))

@@ -227,7 +227,7 @@ def _checked(content: Json) -> Parts:
 
 
 def _part(content: Json, kind: str) -> Part:
-    return Parts({kind: platform_file._with_types(content[kind])})[kind]
+    return Parts({kind: platform_file.with_types(content[kind])})[kind]
 
 
 def _merged(guess: Json, correction: Json) -> Json:
