@@ -49,7 +49,7 @@ def test_agents_and_rights_cover_the_released_faults():
 
 def test_no_module_lists_faults_by_name():
     """The verbs share their names with four faults. Earlier releases stored only names, so their reader has a list."""
-    engine, beyond_verbs = Path(traits.__file__).parent, {*faults.names()} - {"kill", "stop", "pause", "isolate"}
+    engine, beyond_verbs = Path(faults.__file__).parents[1], {*faults.names()} - {"kill", "stop", "pause", "isolate"}
     listing = set()
     for file in engine.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text("utf-8"))):
@@ -57,4 +57,4 @@ def test_no_module_lists_faults_by_name():
             named = {item.value for item in items if isinstance(item, ast.Constant)} & {*faults.names()}
             if len(named) > 1 and named & beyond_verbs:
                 listing.add(file.relative_to(engine).as_posix())
-    assert listing == {"traits.py"}
+    assert listing == {"recording/traits.py"}
