@@ -1,4 +1,11 @@
-"""The one history format: operations, timeline events and final reads, as JSON lines on one monotonic clock."""
+"""Defines the records that clients and observers write during a round, and reads and writes them as JSON lines.
+
+As in Jepsen, a *history* is the list of the clients' operations. A *timeline* lists all other events, and *final reads*
+are the contents of each server at the end. All times are on one monotonic clock.
+
+A *path* is one client's route to one store, such as `vault/fresh`. *Patient* paths have no deadline, and look for lost
+writes and second leaders. *Stock* clients are ordinary client libraries with their own pools and retries.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +23,11 @@ from typing import Any, Literal, TypeVar
 from chaosblink.system.redaction import without_known
 
 Outcome = Literal["ok", "fail", "unknown"]
+"""`fail` means that an operation certainly had no effect. After a timeout, its outcome is `unknown`."""
+ArrivalOutcome = Literal["in", "gave up", "crowded", "behind"]
+"""The last two were not sent: too many people were waiting for the platform, or the generator was late."""
 
-
+# Stores and paths
 BEHIND = {
     **dict.fromkeys(("pgpool", "pooler"), "postgresql"),
     "sentinel": "redis",
@@ -33,8 +43,6 @@ OWN_PATH = "http-"
 """The prefix of a path of the user's own application: `http-checkout/read`."""
 READ_BACK = "read_back"
 """The key of the request that looks for a path's writes. Such a path is a store: `http-checkout/write`."""
-ArrivalOutcome = Literal["in", "gave up", "crowded", "behind"]
-"""The last two were not sent: too many people were waiting for the platform, or the generator was late."""
 OWN_LOAD = f"{OWN_PATH}locustfile/read"
 """The path with the requests of the user's own locustfile. They have no fixed interval."""
 LOCUST = "locust"
@@ -47,14 +55,16 @@ STOCK_ID = "stock-"
 """The prefix of an id that a stock client has stored. Its other writes cannot be looked for."""
 THROUGH_EDGE, DIRECT, PLAIN, CONFIRMED = "patient", "patient-direct", "patient-plain", "patient-confirmed"
 PATIENT_KINDS = THROUGH_EDGE, DIRECT, PLAIN, CONFIRMED
-"""The second part of a patient path's name. On Redis, all but PLAIN confirm each write with `WAIT`. Beside CONFIRMED,
-the timed writers make the plain writes; earlier releases had it the other way round."""
+"""The second part of a patient path's name. The first goes through the load balancer, and the second straight to the
+leader. On Redis, all but PLAIN confirm each write with `WAIT`. Beside CONFIRMED, timed writers make plain writes."""
+
+# Events
 OTHERS = "others"
 """The `cpu` events under this name are for programs that belong to neither the platform nor the run."""
 STOLEN = "stolen"
 """The kind of the events that record how much CPU a hypervisor withheld from the suite's node; only in a cluster."""
 MACHINE = "machine"
-"""The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
+"""The kind of the events that record the machine's speed and load."""
 STILL_AWAY = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
 NOTHING_DONE = "nothing was done: "
@@ -74,14 +84,14 @@ ELAPSED = "elapsed"
 
 @lru_cache(maxsize=1024)
 def store_of(path: str) -> str:
-    """`redis-2/fresh` -> `redis-2`; the edge's Redis entrance counts as set 1."""
+    """Return a path's store: `redis-2` for `redis-2/fresh`. The edge's Redis entrance counts as set 1."""
     store = path.partition("/")[0]
     return "redis-1" if store == EDGE_REDIS else store
 
 
 @lru_cache(maxsize=1024)
 def kind_of(path: str) -> str:
-    """`redis-2/fresh` -> `fresh`."""
+    """Return a path's kind of client: `fresh` for `redis-2/fresh`."""
     return path.partition("/")[2]
 
 
@@ -257,34 +267,34 @@ def write_lines(path: Path, records: Iterable[Any]) -> None:
 
 
 def to_line(record: Any) -> str:
-    """One record (a dataclass of this module) as one JSON line."""
+    """Return a record (a dataclass of this module) as one JSON line."""
     # asdict() copies deeply and cost most of a writer's time; it is left for dataclasses inside an event's data
     fields = {name: getattr(record, name) for name in record.__slots__}
     return _ENCODER.encode(fields) + "\n"
 
 
 def read_operations(path: Path) -> list[Operation]:
-    """Every complete line of a history; a last line cut short by a kill is left out. HistoryError on a foreign line."""
+    """Return a history, without a last line that a kill has cut short. HistoryError on a foreign line."""
     return _records(path, Operation)
 
 
 def read_events(path: Path) -> list[Event]:
-    """Every complete line of a timeline, in order of time. HistoryError on a foreign line."""
+    """Return every complete line of a timeline, in order of time. HistoryError on a foreign line."""
     return sorted(_records(path, Event), key=lambda event: event.at)
 
 
 def read_final_reads(path: Path) -> list[FinalRead]:
-    """Every complete line of the final reads. HistoryError on a foreign line."""
+    """Return every complete line of the final reads. HistoryError on a foreign line."""
     return _records(path, FinalRead)
 
 
 def read_event_reads(path: Path) -> list[EventRead]:
-    """Every complete line of the event reads. HistoryError on a foreign line."""
+    """Return every complete line of the event reads. HistoryError on a foreign line."""
     return _records(path, EventRead)
 
 
 def read_transfers(path: Path) -> list[Transfer]:
-    """Every complete line of the transfers. HistoryError on a foreign line."""
+    """Return every complete line of the transfers. HistoryError on a foreign line."""
     return _records(path, Transfer)
 
 
@@ -294,7 +304,7 @@ def read_arrivals(path: Path) -> list[Arrival]:
 
 
 def read_requests(path: Path) -> list[dict[str, Any]]:
-    """Every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
+    """Return every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
     with path.open(encoding="utf-8") as lines:
         found = (json.loads(line) for line in lines if line.endswith("\n"))
         return [*map(_interned, found)] if path.stat().st_size > _LARGE else [*found]
@@ -331,7 +341,7 @@ def _interned(value: Any) -> Any:
 
 
 def _records(path: Path, shape: type[Record]) -> list[Record]:
-    """Return nothing for a missing file; a checker must test whether the file exists."""
+    """Return a file's complete lines as records of this shape; none if the file is missing."""
     import msgspec  # the programs that only write a history do not need it
 
     if not path.exists():

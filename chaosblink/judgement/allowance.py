@@ -22,7 +22,7 @@ Check = Callable[[Round, float | None], Finding]
 
 
 def bounds_a_time(promise: Promise) -> bool:
-    """Return false for a count, and for a time of 0, which means that no operation may fail."""
+    """Return whether a promise's bound is a time. A time of 0 is not: it means that no operation may fail."""
     judge = checker(promise.checker)
     return bool(promise.bound) and judge.TIMING and judge.kind is not Kind.FAILURES
 

@@ -1,4 +1,8 @@
-"""Keeps a fault from being blamed if the user's application refused our credentials or our rate."""
+"""Keeps a fault from being blamed if the user's application refused our credentials or our rate.
+
+These refusals are client errors, such as HTTP 401 and 429. They say that the test is set up wrongly, and nothing about
+the platform. REMEDIES has the advice for each reason that our clients record.
+"""
 
 from __future__ import annotations
 

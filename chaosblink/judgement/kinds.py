@@ -1,4 +1,8 @@
-"""Finds the experiments that a promise applies to, by the tags and the method in their files."""
+"""Finds the experiments that a promise applies to, by the tags and the method in their files.
+
+A promise's key `applies_to` selects a kind of experiment, as in `{tags: [leader-returns], components: [vault]}`. A
+*method* is a list of steps that several experiments share.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +28,7 @@ WORDS: Schema = {
     "minItems": 1,
     "description": "a list of at least one word",
 }
+"""The schema of one key of `applies_to`. KIND is the schema of the whole."""
 KIND: Schema = {
     "type": ["object", "string"],
     "pattern": f"^{EVERY}$",
@@ -90,6 +95,7 @@ def mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str
 
 
 def _text(file: Path) -> str:
+    """Return a file's text, however damaged; empty if it cannot be read."""
     try:
         return text_files.read_text(file)
     except text_files.FileError:

@@ -1,4 +1,8 @@
-"""The rules for a time that missed its bound (docs/measuring.md). The first rule that applies decides."""
+"""The rules for a time that missed its bound (docs/measuring.md). The first rule that applies decides.
+
+A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. A slow machine
+gets an *allowance*: the bound grows by as long as the machine was slow, up to twice its size.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Judges a late time by what the machine did meanwhile: reads the round, applies `late_rules`, and says why."""
+"""Judges a late time by what the machine did meanwhile: reads the round, applies `late_rules`, and says why.
+
+A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. `found` is always
+the checker's finding with the promise's own bound, and `check` calls the checker again with another round or bound.
+"""
 
 from __future__ import annotations
 
@@ -38,25 +42,27 @@ def about_data(name: str) -> bool:
 
 def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
     """Return a finding as not timed if a slow machine explains it, and otherwise as it is."""
-    timing, again = _read(recorded, promise, found, check)
+    timing, again = _timing(recorded, promise, found, check)
     rule, verdict = late_rules.decide(timing)
     if rule not in _WHY:
         return found
     what = What.NO_EXCUSE if rule is LateRule.BEYOND_ALLOWANCE else What.NOTE
-    exact, plain = (_WHY[rule].format(machine=_evidence(recorded, plain), again=again.why) for plain in (False, True))
+    exact, plain = (
+        _WHY[rule].format(machine=_about_machine(recorded, plain), again=again.why) for plain in (False, True)
+    )
     found = found.plus(Fact(what, detail=exact, plain_detail=plain))
     if verdict == found.verdict:
         return found
     return replace(found, verdict=verdict, only_late=True, too_small=rule is LateRule.MACHINE_TOO_SMALL)
 
 
-def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:
+def _timing(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:
     """Return the facts for the rules, and the finding with a slow machine's allowance."""
     judge = checker(promise.checker)
     if found.verdict not in ("fail", "unknown") or about_data(promise.checker) or recorded.lacks(T0, *judge.NEEDS):
         return Timing(found.verdict), found
     mattered = allowance.when_speed_mattered(recorded, judge.kind, found)
-    if not mattered or not _evidence(recorded):
+    if not mattered or not _about_machine(recorded):
         return Timing(found.verdict), found
     again = allowance.with_allowance(recorded, promise, found, check, mattered)
     time_could_help = found.verdict == "fail" and judge.kind is not Kind.LEADER_CHANGES
@@ -97,7 +103,7 @@ def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
     return disturbance(recorded) if max(stalled, default=0) > SPARSE_MS else ""
 
 
-def _evidence(recorded: Round, plain: bool = False) -> str:
+def _about_machine(recorded: Round, plain: bool = False) -> str:
     """Say what the machine did in the round; empty if it was neither slow nor full."""
     machine, parts = Slowness(recorded.events), []
     if full_before(recorded):

@@ -1,4 +1,9 @@
-"""Applies the checkers to one round, and then the rules that may keep the fault from being blamed."""
+"""Applies the checkers to one round, and then the rules that may keep the fault from being blamed.
+
+A promise names a checker and gives it a bound. A failure may then be excused: by a maintenance that took a store out of
+our sight, by our own credentials, by a slow machine, or by trouble from before the fault. Each of these rules has its
+own module.
+"""
 
 from __future__ import annotations
 
@@ -45,6 +50,7 @@ class Checked:
 
 
 def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> Checked:
+    """Judge one round by each of these promises."""
     blind_spots: dict[str, str] = {}
     findings, too_light = {}, missing_load(recorded)
     for promise in promises:
@@ -66,6 +72,7 @@ def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) 
 
 
 def missing_load(recorded: Round) -> str:
+    """Say how much of its load Locust sent, if that was too little; otherwise return nothing."""
     try:
         return shortfall(recorded)
     except (AttributeError, KeyError, TypeError, ValueError):  # the checkers report a file in an unexpected format
@@ -82,19 +89,7 @@ def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Findin
     """Apply a promise's checker to a round, and then the rules that may excuse a failure."""
 
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
-        try:
-            found = checker(promise.checker).check(other, bound, **promise.arguments)
-        except (AttributeError, KeyError, TypeError, ValueError) as error:
-            # One file in an unexpected format must not stop the judgement of the others.
-            return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
-        except SystemExit:  # a plug-in must not choose our exit code
-            found = None
-        if not isinstance(found, Finding) or found.verdict not in WORST_FIRST:
-            return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
-        if found.measured is None or (isinstance(found.measured, SupportsFloat) and isfinite(found.measured)):
-            return found
-        why = f"the checker {promise.checker} returned {found.measured!r} instead of a finite number"
-        return replace(found, measured=None).plus(why) if found.verdict == "fail" else unknown(why)
+        return _call_checker(other, promise, bound)
 
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
@@ -115,7 +110,25 @@ def judge_promise(recorded: Round, promise: Promise, allowed: Allowed) -> Findin
     return failed_baseline.reconsidered(recorded, judge.kind, finding, check)
 
 
+def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Finding:
+    """Return the finding of a promise's checker; unknown if the checker, which may be a plug-in's, misbehaves."""
+    try:
+        found = checker(promise.checker).check(recorded, bound, **promise.arguments)
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        # One file in an unexpected format must not stop the judgement of the others.
+        return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
+    except SystemExit:  # a plug-in must not choose our exit code
+        found = None
+    if not isinstance(found, Finding) or found.verdict not in WORST_FIRST:
+        return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
+    if found.measured is None or (isinstance(found.measured, SupportsFloat) and isfinite(found.measured)):
+        return found
+    why = f"the checker {promise.checker} returned {found.measured!r} instead of a finite number"
+    return replace(found, measured=None).plus(why) if found.verdict == "fail" else unknown(why)
+
+
 def _bound(recorded: Round, promise: Promise) -> float | None:
+    """Return a promise's bound. A promise about time that states none gets the one that the live settings allow."""
     return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
 
 

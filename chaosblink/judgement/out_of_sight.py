@@ -1,4 +1,8 @@
-"""Makes a promise unknown if a maintenance has taken its evidence out of our sight. What we did see still counts."""
+"""Makes a promise unknown if a maintenance has taken its evidence out of our sight. What we did see still counts.
+
+The user's maintenance may move a store to servers that we do not know, or lock our clients out of it. round.json lists
+those stores under `unseen`.
+"""
 
 from __future__ import annotations
 
@@ -21,24 +25,24 @@ def reconsidered(recorded: Round, promise: Promise, found: Finding) -> Finding |
     if not (unseen := recorded.settings.get("unseen")) or promise.checker == "not_run":
         return None
     judge, broken = checker(promise.checker), found.verdict == "fail"
-    locked = {name: each["why"] for name, each in unseen.items() if "errors" in each}
+    locked_out = {name: each["why"] for name, each in unseen.items() if "errors" in each}
     if promise.checker in _NEED_SERVERS:
         waited_for_us = judge.TIMING and found.measured is not None
         return None if broken and not waited_for_us else unknown("; ".join(each["why"] for each in unseen.values()))
-    if promise.checker in _NEED_CLIENTS and locked:
-        if broken and (judge.TIMING or _without(recorded, [*locked], promise).verdict == "fail"):
+    if promise.checker in _NEED_CLIENTS and locked_out:
+        if broken and (judge.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
             return None
-        return unknown("; ".join(locked.values()))
+        return unknown("; ".join(locked_out.values()))
     if broken or promise.component not in unseen:
         return None
     why = unseen[promise.component]["why"]
-    if judge.kind is Kind.LOSS and promise.component not in locked:
+    if judge.kind is Kind.LOSS and promise.component not in locked_out:
         found = judge.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
         return found.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if found.verdict == "pass" else why)
-    return unknown(why) if promise.component in locked or judge.needs_servers else None
+    return unknown(why) if promise.component in locked_out or judge.needs_servers else None
 
 
-def _without(recorded: Round, components: list[str], promise: Promise) -> Finding:
+def _judged_without(recorded: Round, components: list[str], promise: Promise) -> Finding:
     """Judge a promise without the clients of these components."""
 
     def stays(path: str) -> bool:

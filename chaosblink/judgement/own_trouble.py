@@ -1,4 +1,8 @@
-"""Judges a round whose recording our own trouble has spoilt. It keeps no promise, and breaks one only with proof."""
+"""Judges a round whose recording our own trouble has spoilt. It keeps no promise, and breaks one only with proof.
+
+Own trouble means that one of our recording processes died, or that our disk was full. Some files then lack their last
+lines.
+"""
 
 from __future__ import annotations
 

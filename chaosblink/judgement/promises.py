@@ -1,4 +1,13 @@
-"""Reads promises: the engine's, a platform's own file of them, or the copy by which a run is judged."""
+"""Reads and checks promises: the release gates, such as "writes are back within 8 s".
+
+A promise names a checker, gives it a bound, and applies to some experiments. An *entry* is a promise as a file has it.
+It may inherit keys from another entry with `like`, and select its experiments with `applies_to`. Entries come from
+three places:
+
+- The engine's own files hold templates that suit every platform (`of_engine`).
+- A platform's file holds its promises of today (`load`).
+- A run keeps a copy of those that it was first judged by (`keep`, `of_run`).
+"""
 
 from __future__ import annotations
 
@@ -31,6 +40,8 @@ REPLACES = {
     "experiments": ("applies_to",),
 }
 """If an entry states one of these keys, it does not inherit the listed keys through `like`."""
+
+# The JSON schema of an entry, and its parts
 TEXT: Schema = {"type": "string", "minLength": 1, "description": "a text"}
 OPTIONAL: Schema = TEXT | {"type": ["string", "null"]}
 NAMES: Schema = {"type": "array", "items": TEXT, "minItems": 1, "description": "a list of at least one experiment"}
@@ -93,11 +104,18 @@ class Promise:
 
     def on(self, target: str) -> Promise:
         """Return the promise with the bound of a run's target, which also appears in its sentence."""
-        of_place = self.in_cluster if is_cluster(target) else None if target == "local" else self.on_hosts
+        of_place = None if target == "local" else self.on_hosts
+        if is_cluster(target):
+            of_place = self.in_cluster
         bound = self.bound if of_place is None else of_place
-        said = "" if bound is None else f"{bound:g} ms" if 0 < bound < 100 else f"{bound / 1000:g} s"
         name = (self.case_name_in_cluster if is_cluster(target) else None) or self.case_name
-        return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", said), case_name=name)
+        return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", _as_time(bound)), case_name=name)
+
+
+def _as_time(ms: float | None) -> str:
+    if ms is None:
+        return ""
+    return f"{ms:g} ms" if 0 < ms < 100 else f"{ms / 1000:g} s"
 
 
 @cache
@@ -117,9 +135,9 @@ def of_engine() -> list[dict[str, Any]]:
 
 def _merged(model: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
     """Return an entry with the keys that it inherits through `like`."""
-    own = {other for key in written for other in REPLACES.get(key, ())}
-    taken = {key: value for key, value in model.items() if key not in own}
-    return taken | {key: value for key, value in written.items() if key not in ("like", "anywhere")}
+    replaced_keys = {other for key in written for other in REPLACES.get(key, ())}
+    inherited = {key: value for key, value in model.items() if key not in replaced_keys}
+    return inherited | {key: value for key, value in written.items() if key not in ("like", "anywhere")}
 
 
 def for_own_experiments() -> list[Promise]:
@@ -146,29 +164,29 @@ def read(path: Path) -> list[Promise]:
     return _promises(entries(path), path, None)
 
 
-def _promises(found: list[dict[str, Any]], path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
+def _promises(written: list[dict[str, Any]], path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
     """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
-    by_kind = any("applies_to" in entry for entry in found)
+    by_kind = any("applies_to" in entry for entry in written)
     labels = kinds.labels_in(EXPERIMENTS) if known is None and by_kind else known or {}
-    general = []
-    for entry in found:
-        kind, named = entry.pop("applies_to", None), entry.get("experiments", [])
+    for_every_experiment = []
+    for entry in written:
+        selection, named = entry.pop("applies_to", None), entry.get("experiments", [])
         missing = [name for name in named if known is not None and name not in known]
         wrong = [f"there is no experiment {name}{did_you_mean(name, list(labels))}" for name in missing]
-        if kind == kinds.EVERY:
-            general.append(entry)
-        elif kind:
-            wrong += kinds.mistakes(kind, labels)
-            named = [*named, *(name for name in kinds.matching(kind, labels) if name not in named)]
+        if selection == kinds.EVERY:
+            for_every_experiment.append(entry)
+        elif selection:
+            wrong += kinds.mistakes(selection, labels)
+            named = [*named, *(name for name in kinds.matching(selection, labels) if name not in named)]
         if wrong:
             raise PromiseError(f"{path}: {entry['id']}: {wrong[0]}")
         entry["experiments"] = named
-    promised = sorted({name for entry in found for name in entry["experiments"]})
-    for entry in general:
+    promised = sorted({name for entry in written for name in entry["experiments"]})
+    for entry in for_every_experiment:
         entry["experiments"] = list(promised)
-    if unused := [entry["id"] for entry in found if not entry["experiments"]]:
+    if unused := [entry["id"] for entry in written if not entry["experiments"]]:
         raise PromiseError(f"{path}: {unused[0]}: it applies to no experiment; change `applies_to` or remove it")
-    return [Promise(**entry) for entry in found]
+    return [Promise(**entry) for entry in written]
 
 
 def entries(path: Path) -> list[dict[str, Any]]:
@@ -180,6 +198,7 @@ def entries(path: Path) -> list[dict[str, Any]]:
 
 
 def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
+    """Return a file's entries with their inherited keys; PromiseError for the first one that is invalid."""
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
     found: dict[str, dict[str, Any]] = {}
@@ -238,6 +257,7 @@ def _defaults(entry: dict[str, Any], sources: Any) -> dict[str, Any]:
 
 
 def _problems(entry: Any) -> Iterator[str]:
+    """Yield what is wrong with an entry. The caller must stop at the first, because later tests rely on the schema."""
     yield from problems(entry, ENTRY)
     if not {"applies_to", "experiments"} & {*entry}:
         yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"

@@ -1,4 +1,8 @@
-"""Finds the stretches of a round in which its machine was slow. No answer of the platform is part of the evidence."""
+"""Finds the stretches of a round in which its machine was slow. No answer of the platform is part of the evidence.
+
+The observer times a small fixed task again and again. *Slowness* is how many times as long as on our reference machine
+it takes. A late time in a slow stretch is not blamed on the platform.
+"""
 
 from __future__ import annotations
 

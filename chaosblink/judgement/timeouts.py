@@ -2,6 +2,8 @@
 
 A *timeout* is a bad operation that took long. A *prompt error* is excused only beside a timeout, because servers then
 time out on each other too, and refuse their clients.
+
+A checker then judges that round again. If it passes, the machine explains the broken promise.
 """
 
 from __future__ import annotations

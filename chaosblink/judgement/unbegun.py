@@ -1,21 +1,22 @@
-"""Finds the rounds that never began because the platform was not ready for a fault."""
+"""Finds the rounds that never began because the platform was not ready for a fault.
+
+round.json marks the first of them with `not_begun`, and no later round runs. Their promises are neither kept nor
+broken.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
 
 from chaosblink.judgement.checkers.rounds import Round
 
-NOT_BEGUN: Final = "not_begun"
-"""The key of round.json that is true if the round ended before its fault. No later round runs."""
 EVERY_ROUND, SENTENCE = "every-round-is-run", "Every planned round is run"
 """The id and sentence of the unknown verdict that replaces these rounds, so that the run still fails."""
 
 
 def why_not_begun(rounds: Sequence[Round]) -> dict[str, str]:
     """Return why each round never began, by its number. Empty if no round ran before them."""
-    first = next((each for each in rounds if each.settings.get(NOT_BEGUN)), None)
+    first = next((each for each in rounds if each.settings.get("not_begun")), None)
     if first is None or all(each.number >= first.number for each in rounds):
         return {}
     why = str(first.settings.get("ended_early"))

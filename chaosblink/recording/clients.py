@@ -1,4 +1,9 @@
-"""Gives all clients of a round one form. An operation is bad if it fails or exceeds its path's time limit."""
+"""Gives all clients of a round one form, so that one checker can judge the service that each of them got.
+
+A path is one client's route to one store, such as `vault/fresh`. *Probers* start operations at a fixed rate. *Stock*
+clients (ordinary libraries with their own retries) and Locust's users wait for each answer. An operation is *bad* if it
+fails or exceeds its path's time limit.
+"""
 
 from __future__ import annotations
 
@@ -78,21 +83,24 @@ def gathered(
 ) -> dict[str, Client]:
     """Return the clients by path: one for each of round.json's `paths`, and one for any other path with operations.
 
-    Operations whose id is in `excused` count as good.
+    `requests` are Locust's, and `arrives` says whether its people arrive at a rate. Operations whose id is in `excused`
+    count as good.
     """
     probed = by_path(probes)
-    found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
-    found += [each for each in _stock(stock) if not each.path.endswith(UNUSED)]
-    load = by_path(one if isinstance(one, Operation) else as_operation(at, one) for at, one in enumerate(requests))
+    clients = [_prober(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
+    clients += [each for each in _stock(stock) if not each.path.endswith(UNUSED)]
+
+    load = (each if isinstance(each, Operation) else as_operation(number, each) for number, each in enumerate(requests))
     think_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
     pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * think_ms)
-    found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives) for path, ops in load.items()]
-    return {client.path: _judged(client, excused) for client in found}
+    for path, operations in by_path(load).items():
+        clients.append(Client(path, operations, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives))
+    return {client.path: _with_limit_applied(client, excused) for client in clients}
 
 
 def unused(stock: Iterable[Operation]) -> list[Client]:
     """Return the stock clients that `gathered` leaves out, because the user's applications have other libraries."""
-    return [_judged(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED)]
+    return [_with_limit_applied(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED)]
 
 
 def _stock(operations: Iterable[Operation]) -> list[Client]:
@@ -107,7 +115,7 @@ def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
     return paths
 
 
-def _probed(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
+def _prober(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
     limit_ms = stated.get("limit_ms") or stated.get("deadline_ms") or inf
     if path == OWN_LOAD:
         return Client(path, operations, limit_ms, pause_ms=OWN_PAUSE_MS)
@@ -121,7 +129,9 @@ def as_operation(number: int, request: Mapping[str, Any]) -> Operation:
     return made if request["ok"] else replace(made, outcome="fail", reason=request.get("error", ""))
 
 
-def _judged(client: Client, excused: Collection[str]) -> Client:
+def _with_limit_applied(client: Client, excused: Collection[str]) -> Client:
+    """Return the client with its slow successes marked as bad, and its `excused` operations as good."""
+
     def judged(op: Operation) -> Operation:
         if op.id in excused:
             return replace(op, outcome="ok")

@@ -1,4 +1,8 @@
-"""What the conformance rules found, as it is stored and reported (docs/reference/rules.md)."""
+"""What the conformance rules found, as it is stored and reported (docs/reference/rules.md).
+
+A rule inspects the live settings and state of a component's servers, and answers a part of one of the four QUESTIONS
+about the next failover. No fault is injected for it.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 These clients outlive a round and retry by themselves. We therefore look only for the writes that were acknowledged
 before the servers were read, and ignore their other writes.
+
+Stock clients are ordinary client libraries with their own pools and retries. A final read lists the ids that one server
+holds at the end of a round.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Finds the operations that say nothing about a store, because a maintenance has moved it or locked us out."""
+"""Finds the operations that say nothing about a store, because a maintenance has moved it or locked us out.
+
+The maintenance is the user's own command, which a round watches. `unseen` is the key of round.json with those stores.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +17,25 @@ from chaosblink.recording.round_facts import Unseen
 
 def locked_out(operations: list[Operation], unseen: Mapping[str, Unseen]) -> frozenset[str]:
     """Return the ids of the operations since a store began to refuse one of our clients for good."""
-    found: set[str] = set()
-    for name, facts in unseen.items():
-        own = [op for op in operations if _component(op) == name]
-        last = (op for ops in by_path(own).values() for op in takewhile(lambda op: op.outcome != "ok", reversed(ops)))
-        since = min((op.start for op in last if op.reason in facts.get("errors", ())), default=inf)
-        found |= {op.id for op in own if op.end > since}
-    return frozenset(found)
+    ids: set[str] = set()
+    for component, facts in unseen.items():
+        own = [op for op in operations if _component(op) == component]
+        final_failures = [op for of_path in by_path(own).values() for op in _final_failures(of_path)]
+        since = min((op.start for op in final_failures if op.reason in facts.get("errors", ())), default=inf)
+        ids |= {op.id for op in own if op.end > since}
+    return frozenset(ids)
+
+
+def _final_failures(operations: list[Operation]) -> list[Operation]:
+    """Return the failures after the last success."""
+    return list(takewhile(lambda op: op.outcome != "ok", reversed(operations)))
 
 
 def without_bypasses(writes: list[Operation], unseen: Mapping[str, Unseen], t0: int) -> list[Operation]:
-    """Return the direct writes to a store that has moved as unknown. They stay with the old servers, unlike users."""
+    """Return the writes, with those marked as unknown that bypassed the service of a store which has moved.
+
+    Our direct writer stays with the old servers after the maintenance began at `t0` (ns). Users do not.
+    """
     moved = [name for name, facts in unseen.items() if "moved_to" in facts]
 
     def bypassed(op: Operation) -> bool:

@@ -1,4 +1,8 @@
-"""Do applications with stock clients recover by themselves, or does one stay on a server that refuses writes?"""
+"""Checks that applications recover by themselves, and that none stays on a server that refuses writes.
+
+Stock clients are ordinary client libraries with their own pools and retries. They stand for the applications. t0 is the
+moment at which the fault took effect.
+"""
 
 from __future__ import annotations
 
@@ -20,17 +24,24 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
     The run never restarts these clients, so they must recover by themselves.
     """
     paths = dict.fromkeys(op.path for op in recorded.applications)
-    every = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
-    chosen = [path for path in every if path in recorded.clients]
-    if not chosen and stores == "bystanders":
+    of_these_stores = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
+    used = [path for path in of_these_stores if path in recorded.clients]
+    if not used and stores == "bystanders":
         return Finding("not run", None, "no other store has a stock client")
-    if not chosen:
+    if not used:
         return unknown(f"no stock client wrote to {recorded.store}")
-    found = worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
-    return found.plus(*(_shown(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in every))
+    found = worst([judged(recorded, recorded.clients[path], bound) for path in used])
+    return found.plus(
+        *(
+            _about_unused(each, recorded.hit_at)
+            for each in unused(recorded.applications)
+            if each.path in of_these_stores
+        )
+    )
 
 
-def _shown(client: Client, t0: int) -> Fact | str:
+def _about_unused(client: Client, t0: int) -> Fact | str:
+    """Describe the outage of a library that the user's applications do not use. It is reported, but not judged."""
     if (ms := outage_of(client, t0).whole_ms) is None:
         return f"not judged: {client.title} was not seen to recover"
     return Fact(What.UNUSED_LIBRARY, [client.title], ms=ms)

@@ -1,4 +1,9 @@
-"""Decides whether a round counts: the clients must have recorded enough operations, and must have been on time."""
+"""Decides whether a round counts: our clients must have recorded enough operations, and must have been on time.
+
+Otherwise an outage could have gone unseen. A path is one client's route to one store, such as `vault/fresh`. A prober
+is a client that starts operations at a fixed rate, without waiting for earlier ones. t0 is the moment at which the
+fault took effect.
+"""
 
 from __future__ import annotations
 
@@ -57,29 +62,32 @@ def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
         return silent(recorded, client)
     if path not in recorded.paths():
         return f"round.json does not name the path {path}"
-    found = coverage(recorded, path, recovered_at)
-    if not found.issued:
+    counts = coverage(recorded, path, recovered_at)
+    if not counts.issued:
         return f"no operation on {path}"
-    if found.issued_share < ISSUED_SHARE:
-        share = f"{100 * found.issued_share:.0f} %"
-        return f"only {share} of the {found.due} operations due on {path} were issued ({ISSUED_SHARE:.0%} needed)"
-    if found.ok_before < FEWEST:
-        return f"only {found.ok_before} operations on {path} succeeded before the fault ({FEWEST} needed)"
-    if found.ok_after < FEWEST:
-        return f"only {found.ok_after} operations on {path} succeeded after recovery ({FEWEST} needed)"
+    if counts.issued_share < ISSUED_SHARE:
+        share = f"{100 * counts.issued_share:.0f} %"
+        return f"only {share} of the {counts.due} operations due on {path} were issued ({ISSUED_SHARE:.0%} needed)"
+    if counts.ok_before < FEWEST:
+        return f"only {counts.ok_before} operations on {path} succeeded before the fault ({FEWEST} needed)"
+    if counts.ok_after < FEWEST:
+        return f"only {counts.ok_after} operations on {path} succeeded after recovery ({FEWEST} needed)"
     if (watched := client.operations[-1].end - (recorded.t0 or 0)) < SHORTEST_NS:
         return f"{path} was recorded for only {milliseconds(watched):g} ms after the fault"
     return ""
 
 
 def _due(recorded: Round, path: str) -> int:
-    mine = recorded.on(path)
+    """Return how many operations a prober should have started."""
+    operations = recorded.on(path)
     interval_ms = recorded.settings.get("paths", {}).get(path, {}).get("interval_ms", 0)
-    if not mine or not interval_ms:
+    if not operations or not interval_ms:
         return 0
-    first, last = mine[0].due, max(mine[-1].due, _end(recorded))
-    lightened = min(last, recorded.settings.get("control", {}).get("at", last))  # 0.3.0 could drop the load
-    return int((lightened - first) / (interval_ms * 1e6) + (last - lightened) / (max(interval_ms, SPARSE_MS) * 1e6)) + 1
+    first, last = operations[0].due, max(operations[-1].due, _end(recorded))
+    load_dropped_at = min(last, recorded.settings.get("control", {}).get("at", last))
+    at_full_rate = (load_dropped_at - first) / (interval_ms * 1e6)
+    at_lightest_rate = (last - load_dropped_at) / (max(interval_ms, SPARSE_MS) * 1e6)
+    return int(at_full_rate + at_lightest_rate) + 1
 
 
 def _end(recorded: Round) -> int:
@@ -106,7 +114,7 @@ def silent(recorded: Round, client: Client) -> str:
 
 def load_gap(recorded: Round) -> Fact | str:
     """Return why the round was not under its stated load until its end; empty if it was."""
-    if recorded.load is None:  # rounds of early releases do not say whether the file must exist
+    if recorded.load is None:
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
@@ -184,8 +192,8 @@ def highest_others_share(recorded: Round) -> float:
 
 def sees_others(recorded: Round) -> bool:
     """Return whether other programs could be measured; a pod sees only the time that a hypervisor steals."""
-    # Earlier releases recorded no STOLEN events. Their CPU samples name a component only in a cluster.
-    return not any(each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
+    of_a_pod = (each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
+    return not any(of_a_pod)
 
 
 def _samples_of_others(recorded: Round) -> list[Event]:

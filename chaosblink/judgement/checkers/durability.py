@@ -1,4 +1,9 @@
-"""Compares what the clients wrote with what each server holds, and names lost, phantom, unwritten and duplicate ids."""
+"""Compares what the clients wrote with what each server holds at the end, and names the writes that are lost or wrong.
+
+Every write stores a unique id, and a final read lists the ids on one server. A confirmed write waits until a replica
+has it, and a plain write does not. Patient clients are those without a deadline. t0 is the moment at which the fault
+took effect.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
 from math import inf
-from typing import Final, Literal
+from typing import Literal
 
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PLAIN, Event, FinalRead, Operation, kind_of, store_of
 from chaosblink.judgement.checkers.facts import Fact, What, names
@@ -19,8 +24,6 @@ from chaosblink.recording.stock_writes import not_looked_for
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
-NOT_BACK: Final = "not_back"
-"""The key of round.json that lists the victims that were not back at the end, which breaks the redundancy promise."""
 AS_CLIENTS, DIRECTLY = "on the clients' way", "by our direct writer"
 """The ways of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
 
@@ -100,29 +103,31 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
 
     `stores` is passed to `Round.stores`. `copies` maps a component to the number of servers that hold its store.
     """
-    judged = recorded.stores(stores)
-    if not judged:
+    checked_stores = recorded.stores(stores)
+    if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = copies_of(recorded, judged)
-    wrong = {operation for copy in found for operation in copy.wrong}
+    on_servers = copies_of(recorded, checked_stores)
+    wrong = {operation for copy in on_servers for operation in copy.wrong}
     if len(wrong) > bound:
-        why = "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)])
-        return Finding("fail", len(wrong), why, facts=[*_facts(found)])
-    if gone := _vanished(recorded, judged):
+        why = "; ".join([*whereabouts(on_servers), *(str(one) for one in on_servers if one.wrong)])
+        return Finding("fail", len(wrong), why, facts=[*_facts(on_servers)])
+    if gone := _vanished(recorded, checked_stores):
         return gone
-    if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
+    if gaps := [gap for store in checked_stores for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    checked = sum(copy.acknowledged for copy in found if copy.role in LEADERS)
-    reads = [read for store in judged for read in _last_reads(recorded.final_reads, store)]
+    checked = sum(copy.acknowledged for copy in on_servers if copy.role in LEADERS)
+    reads = [read for store in checked_stores for read in _last_reads(recorded.final_reads, store)]
     if inferred := [read.instance for read in reads if read.inferred]:
-        seen = f"{checked} acknowledged writes found on {len(found) - len(inferred)} of {len(found)} servers"
+        seen = f"{checked} acknowledged writes found on {len(on_servers) - len(inferred)} of {len(on_servers)} servers"
         weaker = f" for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
-        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *caveats(recorded, judged))
-    seen = f"{checked} acknowledged writes found on each of {len(found)} servers"
-    if plain := sum(op.outcome == "ok" and store_of(op.path) in judged for op in recorded.written if is_plain(op)):
-        lost = {operation for copy in found for operation in copy.lost_plain}
+        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *caveats(recorded, checked_stores))
+    seen = f"{checked} acknowledged writes found on each of {len(on_servers)} servers"
+    if plain := sum(
+        op.outcome == "ok" and store_of(op.path) in checked_stores for op in recorded.written if is_plain(op)
+    ):
+        lost = {operation for copy in on_servers for operation in copy.lost_plain}
         seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
-    return Finding.of("pass", len(wrong), seen, *caveats(recorded, judged))
+    return Finding.of("pass", len(wrong), seen, *caveats(recorded, checked_stores))
 
 
 def _vanished(recorded: Round, stores: list[str]) -> Finding | None:
@@ -154,7 +159,7 @@ def _weaker(detail: str) -> Fact:
 def caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
     """Yield why the evidence is weaker: victims that were not read, and writes that had no id."""
     reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
-    if away := [read.instance for read in reads if read.instance in recorded.settings.get(NOT_BACK, ())]:
+    if away := [read.instance for read in reads if read.instance in recorded.settings.get("not_back", ())]:
         yield _weaker(f" without {names(away)}, which did not come back and could not be read")
     if others := not_looked_for(op for op in recorded.applications if store_of(op.path) in stores):
         paths, count = sorted(others), others.total()
@@ -168,11 +173,12 @@ def whereabouts(copies: list[Copy]) -> list[str]:
     for copy in copies:
         for operation in copy.lost:
             lacking.setdefault((copy.store, operation), []).append(copy.instance)
+    counts = Counter((store, tuple(servers)) for (store, _), servers in lacking.items())
     sentences = []
-    for (store, without), count in Counter((store, tuple(servers)) for (store, _), servers in lacking.items()).items():
-        if have := [copy.instance for copy in copies if copy.store == store and copy.instance not in without]:
+    for (store, servers_lacking), count in counts.items():
+        if have := [copy.instance for copy in copies if copy.store == store and copy.instance not in servers_lacking]:
             what = "1 acknowledged write is" if count == 1 else f"{count} acknowledged writes are"
-            sentences.append(f"{what} on {names(have)}, but not on {names(without)}")
+            sentences.append(f"{what} on {names(have)}, but not on {names(servers_lacking)}")
     return sentences
 
 
@@ -183,25 +189,30 @@ def is_plain(op: Operation) -> bool:
 
 def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], store: str) -> list[Copy]:
     """Compare the writes to `store` with each complete final read. A write with an unknown outcome may be absent."""
-    mine = [op for op in operations if op.writes and store_of(op.path) == store]
-    acknowledged = [op.id for op in mine if op.outcome == "ok" and not is_plain(op)]
-    plain = [op.id for op in mine if op.outcome == "ok" and is_plain(op)]
-    refused = [op.id for op in mine if op.outcome == "fail"]
-    written = {op.id: op.path for op in mine}
-    copies = []
-    for read in _last_reads(reads, store):
-        if read.complete:
-            held = Counter(read.ids)
-            explained = held.keys() | set(read.removed)
-            twice = [operation for operation, count in held.items() if count > 1 and operation in written]
-            lost = [operation for operation in acknowledged if operation not in explained]
-            phantoms = [operation for operation in refused if operation in held]
-            unwritten = [operation for operation in held if operation not in written]
-            lost_plain = [operation for operation in plain if operation not in explained]
-            ways = dict(Counter(way_of(written[operation]) for operation in lost))
-            found = (lost, phantoms, unwritten, twice, lost_plain, ways)
-            copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))
-    return copies
+    writes = [op for op in operations if op.writes and store_of(op.path) == store]
+    acknowledged = [op.id for op in writes if op.outcome == "ok" and not is_plain(op)]
+    plain = [op.id for op in writes if op.outcome == "ok" and is_plain(op)]
+    refused = [op.id for op in writes if op.outcome == "fail"]
+    path_by_id = {op.id: op.path for op in writes}
+
+    def copy_in(read: FinalRead) -> Copy:
+        held = Counter(read.ids)
+        explained = held.keys() | set(read.removed)
+        lost = [each for each in acknowledged if each not in explained]
+        return Copy(
+            store,
+            read.instance,
+            read.role,
+            acknowledged=len(acknowledged),
+            lost=lost,
+            phantoms=[each for each in refused if each in held],
+            unwritten=[each for each in held if each not in path_by_id],
+            duplicates=[each for each, count in held.items() if count > 1 and each in path_by_id],
+            lost_plain=[each for each in plain if each not in explained],
+            ways=dict(Counter(way_of(path_by_id[each]) for each in lost)),
+        )
+
+    return [copy_in(read) for read in _last_reads(reads, store) if read.complete]
 
 
 def copies_of(recorded: Round, stores: Iterable[str]) -> list[Copy]:
@@ -219,7 +230,9 @@ def unread(recorded: Round, store: str, copies: Mapping[str, int]) -> list[str]:
     """Return the reasons why a store's final reads cannot prove that nothing was lost. `copies` is as in `check`."""
     needed = copies.get(store.partition("-")[0], 1)
     reads = _last_reads(recorded.final_reads, store)
-    failed = [read for read in reads if not read.complete and read.instance not in recorded.settings.get(NOT_BACK, ())]
+    failed = [
+        read for read in reads if not read.complete and read.instance not in recorded.settings.get("not_back", ())
+    ]
     gaps = [f"{store} on {read.instance} was not read completely: {read.why}" for read in failed]
     gaps += [f"{store} on {read.instance}: {read.removed_why}" for read in reads if read.removed]
     if len(reads) < needed:
@@ -254,33 +267,33 @@ def bounded_loss(
     If a fault kills several servers, the last may outlive the first by a second. What a server acknowledges before its
     own death counts as before the fault. In a storm, the distance is that from the nearest fault in the same store.
     """
-    judged = recorded.stores(stores)
-    if not judged:
+    checked_stores = recorded.stores(stores)
+    if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = copies_of(recorded, judged)
-    strange = any(copy.strange for copy in found)
-    lost = {operation for copy in found for operation in copy.lost}
-    far, wrong_side = _distances(recorded, lost, side)
-    summary, facts = _loss_summary(recorded, found, lost), [*_facts(found)]
-    if far == inf:
+    on_servers = copies_of(recorded, checked_stores)
+    strange = any(copy.strange for copy in on_servers)
+    lost = {operation for copy in on_servers for operation in copy.lost}
+    farthest_ms, wrong_side = _distances(recorded, lost, side)
+    summary, facts = _loss_summary(recorded, on_servers, lost), [*_facts(on_servers)]
+    if farthest_ms == inf:
         return Finding("fail", None, summary, facts=facts).plus("no fault hit that store")
-    extent = f"{summary}, up to {far:g} ms {side} the fault"
-    if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in judged]):
+    extent = f"{summary}, up to {farthest_ms:g} ms {side} the fault"
+    if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in checked_stores]):
         return Finding("fail", None, summary, facts=facts).plus(f"older data is gone too: {'; '.join(gone)}")
-    if emptied := _vanished(recorded, judged):
+    if emptied := _vanished(recorded, checked_stores):
         return emptied
-    if strange or far > bound or wrong_side:
+    if strange or farthest_ms > bound or wrong_side:
         other = "after" if side == "before" else "before"
-        kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
-        figure = None if strange or wrong_side else far  # the distance says nothing about these
-        return Finding("fail", figure, f"{extent} (allowed: {bound:g} ms){kind}", facts=facts)
-    if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in found):
+        on_wrong_side = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
+        figure = None if strange or wrong_side else farthest_ms  # the distance says nothing about these
+        return Finding("fail", figure, f"{extent} (allowed: {bound:g} ms){on_wrong_side}", facts=facts)
+    if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in on_servers):
         return Finding("fail", None, summary, facts=facts).plus(
             "even our first write is gone, so older data may be gone too"
         )
-    if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
+    if gaps := [gap for store in checked_stores for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    return Finding("pass", far, extent, facts=facts).plus(*caveats(recorded, judged))
+    return Finding("pass", farthest_ms, extent, facts=facts).plus(*caveats(recorded, checked_stores))
 
 
 def is_total_loss(recorded: Round, copy: Copy) -> bool:
@@ -299,10 +312,8 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     acknowledged = [op for op in recorded.written if op.id in lost]
     if any(event.kind == MAINTENANCE for event in recorded.events):
         return _from_interruptions(recorded, acknowledged), 0
-    if any("waves" in event.data for event in recorded.events):
-        hits = {store: moments_in(recorded, store, "bitten") for store in {store_of(op.path) for op in acknowledged}}
-        near = (min((abs(op.end - at) for at in hits[store_of(op.path)]), default=inf) for op in acknowledged)
-        return round(max(near, default=0) / 1e6, 1), 0
+    if any("waves" in event.data for event in recorded.events):  # a storm
+        return _from_nearest_fault(recorded, acknowledged), 0
     hit_at = recorded.proof.get("last_answer", recorded.hit_at)  # a provider may act long after its command
     after = [milliseconds(op.end - hit_at) for op in acknowledged]
     if side == "around":
@@ -319,6 +330,13 @@ def moments_in(recorded: Round, store: str, *steps: str) -> list[int]:
     servers = {read.instance for read in recorded.final_reads if read.store == store}
     events = (event for step in steps for event in recorded.faults(step))
     return [event.at for event in events if servers.intersection(event.data.get("victims", ()))]
+
+
+def _from_nearest_fault(recorded: Round, lost: list[Operation]) -> float:
+    """Return how far (ms) writes were lost from the nearest fault in their store; infinite if it had none."""
+    hits = {store: moments_in(recorded, store, "bitten") for store in {store_of(op.path) for op in lost}}
+    distances = (min((abs(op.end - at) for at in hits[store_of(op.path)]), default=inf) for op in lost)
+    return milliseconds(max(distances, default=0))
 
 
 def _from_interruptions(recorded: Round, lost: list[Operation]) -> float:

@@ -1,4 +1,9 @@
-"""What a checker found, as fields. A fact is worded last: exactly for `why`, and plainly for the report."""
+"""Defines a `Fact`: one thing that a checker found, as fields. It is put into words only at the end.
+
+Each kind of fact has an *exact* sentence, with milliseconds and error codes, for verdicts.json. Some also have a
+*plain* one for the report. `Fact.worded` fills in the braces, from the fact's fields and from a few clauses that it
+builds.
+"""
 
 from __future__ import annotations
 
@@ -148,10 +153,11 @@ class Errors(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def errors_of(operations: Iterable[Operation], most: int = 3) -> list[Errors]:
     """Return the commonest errors of the bad operations."""
-    bad = (op for op in operations if op.outcome != "ok" and op.reason)
-    alike = Counter(
-        (op.reason, op.said, "" if op.said or op.reason.startswith(op.request) else op.request) for op in bad
-    )
+    alike: Counter[tuple[str, str, str]] = Counter()
+    for op in operations:
+        if op.outcome != "ok" and op.reason:
+            request_adds_nothing = op.said or op.reason.startswith(op.request)
+            alike[op.reason, op.said, "" if request_adds_nothing else op.request] += 1
     return [Errors(count, *error) for error, count in alike.most_common(most)]
 
 

@@ -1,4 +1,8 @@
-"""Counts leader changes: one if the fault hits a leader, otherwise none. Also checks that the old leader steps down."""
+"""Counts leader changes: one if the fault hits a leader, otherwise none. Also checks that the old leader steps down.
+
+`leaders` supplies the evidence. There, a *term* is one server's time as leader, and a *claim* is its answer that it
+leads. t0 is the moment at which the fault took effect.
+"""
 
 from __future__ import annotations
 
@@ -43,23 +47,23 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     fault has ended, the old leader must not confirm writes while its successor leads.
     """
     group = peers(recorded)
-    found = _failover(group, recorded.hit_at, returns)
-    if found.kind == "unknown":
-        return unknown(found.why)
-    changes = len(found.promotions)
+    failover = _failover(group, recorded.hit_at, returns)
+    if failover.kind == "unknown":
+        return unknown(failover.why)
+    changes = len(failover.promotions)
     if changes > bound:
-        fact = Fact(What.FAILOVERS, count=changes, ids=found.promotions, detail=" then ".join(found.promotions))
+        fact = Fact(What.FAILOVERS, count=changes, ids=failover.promotions, detail=" then ".join(failover.promotions))
         return Finding.of("fail", changes, fact)
-    kind: str = found.kind
-    if kind == "restarted in place":  # or the leader outlasted a fault that did not end it
-        kind = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
-    summary = f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms"
+    outcome: str = failover.kind
+    if outcome == "restarted in place":  # or the leader outlasted a fault that did not end it
+        outcome = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
+    summary = f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
     healed = recorded.reverted or 0
     for both in group.at_once:
         late = [op for op in both.old_writes if op.start > healed and not is_plain(op)]
         if both.to_the_end or (returns and late):
-            said = f"{summary}, but the old leader went on: {both}"
-            fact = Fact(What.KEPT_LEADING, server=both.old, other=both.new, ms=both.ms, detail=said)
+            detail = f"{summary}, but the old leader went on: {both}"
+            fact = Fact(What.KEPT_LEADING, server=both.old, other=both.new, ms=both.ms, detail=detail)
             return Finding.of("fail", changes + 1, fact)
     if why := _open_end(recorded, group):
         return unknown(f"{summary}, but {why}")
@@ -85,6 +89,7 @@ def _failover(group: Peers, t0: int, returns: bool) -> Failover:
     judged_by_writes = returns or (bool(old.writes) and not group.nameless)
 
     def idle(term: Term) -> bool:
+        """Return whether the old leader only claimed to lead for a while, and confirmed no write."""
         return judged_by_writes and term.server == old.server and not term.confirmed and not group.lasts(term)
 
     led = [term for term in _succession(group, old, t0) if not idle(term)] or [old.after(t0)]
@@ -109,9 +114,9 @@ def _was_only_slow(group: Peers, old: Term, back: Term, t0: int) -> bool:
     answers = group.answers[old.server]
     before = [each for each in answers if each.at <= t0 and each.data["role"]][-1:]
     meanwhile = [each for each in answers if each.at > t0 and asked(each) <= back.claims[0].start]
-    said = {(each.data["role"], each.data.get("identity")) for each in before + meanwhile if each.data["role"]}
+    identities = {(each.data["role"], each.data.get("identity")) for each in before + meanwhile if each.data["role"]}
     timed_out = all(each.data["role"] or each.data.get("down") is False for each in meanwhile)
-    return bool(before) and timed_out and len(said) == 1 and bool(before[0].data.get("identity"))
+    return bool(before) and timed_out and len(identities) == 1 and bool(before[0].data.get("identity"))
 
 
 def _succession(group: Peers, old: Term, t0: int) -> list[Term]:
@@ -186,11 +191,12 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
         return Finding.of("fail", len(changes), Fact(what, count=len(changes), detail=moves))
     if gaps or not stores:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
-    said = f"the leader changed: {moves}" if changes else f"no leader changed ({len(stores)} checked)"
-    return Finding("pass", len(changes), said)
+    summary = f"the leader changed: {moves}" if changes else f"no leader changed ({len(stores)} checked)"
+    return Finding("pass", len(changes), summary)
 
 
 def _is_stale_claim(group: Peers, old: Term, term: Term) -> bool:
+    """Return whether the old leader only claimed to lead for a while, as its successor went on leading."""
     if term.server != old.server or term.confirmed or group.lasts(term):
         return False
     return any(

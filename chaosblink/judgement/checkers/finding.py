@@ -1,17 +1,19 @@
-"""Defines a checker and its finding about one round."""
+"""Defines a checker, and the `Finding` that it returns.
+
+A checker is a function that judges one recorded round (one injected fault) against the bound of one promise, such as
+"writes are back within 8 s". The findings of all rounds make up the verdict on that promise.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.verdicts import Judgement
-
-if TYPE_CHECKING:
-    from chaosblink.judgement.checkers.rounds import Round
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,8 +37,9 @@ class Finding:
 
     def plus(self, *more: Fact | str) -> Finding:
         """Return the finding with further facts."""
-        facts = [*self.stated, *(Fact(What.NOTE, detail=each) if isinstance(each, str) else each for each in more)]
-        return replace(self, why="; ".join(filter(None, [self.why, *map(str, more)])), facts=tuple(facts))
+        added = [Fact(What.NOTE, detail=each) if isinstance(each, str) else each for each in more]
+        why = "; ".join(filter(None, [self.why, *map(str, more)]))
+        return replace(self, why=why, facts=(*self.stated, *added))
 
     @property
     def stated(self) -> Sequence[Fact]:

@@ -1,4 +1,4 @@
-"""Did logins through the forms work before the fault, and again after it?"""
+"""Checks that logins through the HTML forms worked before the fault, and again after it."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ def form_logins(recorded: Round, bound: float) -> Finding:
     if not logins or not logins[0].end <= t0 < logins[-1].start:
         return unknown("logins through the forms were not recorded both before and after the fault")
     failed = [op for op in logins if op.outcome != "ok"]
-    told = Fact(What.FORM_LOGINS, count=len(failed), of=len(logins), errors=error_codes(failed))
+    summary = Fact(What.FORM_LOGINS, count=len(failed), of=len(logins), errors=error_codes(failed))
     if not any(op.outcome == "ok" and op.end <= t0 for op in logins):
-        return Finding.of("fail", None, Fact(What.FORMS_DOWN_BEFORE), told)
+        return Finding.of("fail", None, Fact(What.FORMS_DOWN_BEFORE), summary)
     if logins[-1].outcome != "ok":
-        return Finding.of("fail", None, Fact(What.FORMS_NOT_BACK), told)
+        return Finding.of("fail", None, Fact(What.FORMS_NOT_BACK), summary)
     down = milliseconds(max([t0, *(op.start for op in failed)]) - t0)
-    return Finding.of("pass" if down <= bound else "fail", down, told)
+    return Finding.of("pass" if down <= bound else "fail", down, summary)

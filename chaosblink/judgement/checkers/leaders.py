@@ -3,6 +3,9 @@
 A server leads while it says so or acknowledges writes. Its term ends only when it says that it follows, because a
 silent server may still lead. Each piece of evidence was true at some moment between its start and its end. One piece
 therefore comes after another only if it started after the other had ended.
+
+The observer is our process that keeps asking each server for its role. A confirmed write waits until a replica has it,
+and a plain write does not.
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import combinations
 from math import inf
+from operator import itemgetter
 from typing import NamedTuple
 
 from chaosblink.history import IN_SETS, OWN_PATH, PLAIN, Event, Operation, store_of
@@ -172,8 +176,9 @@ class Peers:
 
     def leader_at(self, moment: int) -> Term | None:
         """Return the term of the last server that claimed to lead by `moment` (ns)."""
-        said = [(sign.end, term) for term in self.watched for sign in term.claims]
-        return max((each for each in said if each[0] <= moment), key=lambda each: each[0], default=(0, None))[1]
+        claims = [(claim.end, term) for term in self.watched for claim in term.claims if claim.end <= moment]
+        _, latest = max(claims, key=itemgetter(0), default=(0, None))
+        return latest
 
     def says_it_leads(self, server: str, moment: int) -> bool:
         """Return whether the server's latest answer at a moment (ns) was that it leads."""
@@ -217,15 +222,19 @@ class Peers:
         return sorted(filter(None, (self._both(*pair) for pair in pairs)), key=lambda both: both.start)
 
     def _both(self, old: Term, new: Term) -> TwoLeaders | None:
+        """Return the time in which both terms certainly ran; None if there was none. `old` began first."""
         late = old.after(new.since)
         carried_on = self.says_it_leads(old.server, new.since)
         if old.server == new.server or not (carried_on or late.since < new.last or self.lasts(new)):
             return None
+
+        # It begins with the new term, unless the old leader was away then. In that case, it begins at its next sign.
         heard = min(sign.end for sign in old.signs if sign.end > new.since)
         was_down = any(new.since < each.at < heard and each.data.get("down") for each in self.answers[old.server])
         start = new.since if carried_on and not was_down else heard
-        until = [max(sign.until for sign in term.signs) for term in (old, new)]
-        end = max(start, until[0] if self.lasts(new) else min(until))
+        old_until, new_until = (max(sign.until for sign in term.signs) for term in (old, new))
+        end = max(start, old_until if self.lasts(new) else min(old_until, new_until))
+
         to_the_end = self.lasts(old) and self.lasts(new)
         old_writes = [op for op in late.writes if op.start <= end]
         certain = old.last if old_writes and not to_the_end else end
@@ -250,11 +259,13 @@ def _terms(server: str, answers: list[Event], writes: list[Operation]) -> Iterat
         elif says_it_leads(answer):
             until = min(asked(following or answer), answer.at + REPEATED_NS)
             signs[len(ends)].append(Sign(asked(answer), answer.at, until))
-    claimed, ended, not_before = list(signs), [end.at for end in ends], [asked(end) for end in ends]
+    # A term's number is how many of these ends came before it.
+    claimed = list(signs)
+    answered_at, asked_at = [end.at for end in ends], [asked(end) for end in ends]
     for op in writes:
-        earliest, latest = bisect_left(ended, op.start), bisect_left(not_before, op.end)
-        term = bisect_left(claimed, earliest)
-        number = min(claimed[term], latest) if term < len(claimed) else latest
+        earliest, latest = bisect_left(answered_at, op.start), bisect_left(asked_at, op.end)
+        position = bisect_left(claimed, earliest)
+        number = min(claimed[position], latest) if position < len(claimed) else latest
         signs[number].append(Sign(op.start, op.end, op.start, op))
     for each in signs.values():
         yield Term(server, sorted(each, key=lambda sign: sign.start))
@@ -293,6 +304,7 @@ def peers(recorded: Round, store: str = "") -> Peers:
 
 
 def _through_paths(recorded: Round) -> dict[Operation, bool]:
+    """Return the writes that the user's applications acknowledged, and whether each is lost."""
     own = [op for op in recorded.probed if op.path.startswith(OWN_PATH) and op.outcome == "ok"]
     copies = (
         copy for store in {store_of(op.path) for op in own} for copy in durability(own, recorded.final_reads, store)

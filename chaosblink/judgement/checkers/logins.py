@@ -1,4 +1,8 @@
-"""Do logins stay available, and do paths and stores beside the fault continue without a failure?"""
+"""Checks that logins stay available, and that the clients of other stores see no failure.
+
+t0 is the moment at which the fault took effect. A path is one client's route to one store, such as `vault/fresh`. An
+operation is bad if it fails or is too slow.
+"""
 
 from __future__ import annotations
 
@@ -41,17 +45,18 @@ def check(recorded: Round, bound: float) -> Finding:
 
 
 def _served(recorded: Round, client: Client, bound: float) -> Finding:
-    found, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
-    if len(found.failed) > bound:
-        count, errors = len(found.failed), error_codes(found.failed)
-        fact = Fact(What.LOGINS_FAILED, [client.title], count=count, of=found.attempted, errors=errors, detail=what)
+    counted, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
+    if len(counted.failed) > bound:
+        count, errors = len(counted.failed), error_codes(counted.failed)
+        fact = Fact(What.LOGINS_FAILED, [client.title], count=count, of=counted.attempted, errors=errors, detail=what)
         return Finding.of("fail", count, fact)
     if thin := too_thin(recorded, client.path, recorded.hit_at):
         return unknown(thin)
-    why = f"{found.attempted} {what}, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
+    in_flight = f"{len(counted.in_flight)} failed in flight"
+    why = f"{counted.attempted} {what}, {in_flight}, availability {counted.availability:.3%}"
     if client.blind_ms:
-        return Finding.of("not timed", len(found.failed), why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
-    return Finding("pass", len(found.failed), why)
+        return Finding.of("not timed", len(counted.failed), why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
+    return Finding("pass", len(counted.failed), why)
 
 
 def logins(recorded: Round, path: str = PATH) -> Logins:
@@ -62,8 +67,10 @@ def logins(recorded: Round, path: str = PATH) -> Logins:
     """
     t0 = recorded.t0 or 0
     begun = next((event.at for event in recorded.faults("injecting") if event.at <= t0), t0)
-    hurt = [(event.data.get("proof") or {}).get("begun_at") for event in recorded.faults("bitten") if event.at == t0]
-    begun = max([begun, *[at for at in hurt if at is not None and at <= t0]])
+    stated_starts = [
+        (event.data.get("proof") or {}).get("begun_at") for event in recorded.faults("bitten") if event.at == t0
+    ]
+    begun = max([begun, *[at for at in stated_starts if at is not None and at <= t0]])
     attempted = recorded.users_of(path)[0].operations
     failed = [op for op in attempted if op.outcome != "ok"]
     latest = t0 + _doubt(recorded)
@@ -89,17 +96,17 @@ def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad, summed over `paths`."""
     paths = [recorded.named(path) for path in paths]
     t0 = recorded.hit_at + _doubt(recorded)
-    found = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
-    failed = sum(each.failed for each in found)
+    outages = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
+    failed = sum(each.failed for each in outages)
     if failed > bound:
-        counts = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in found if each.failed)
+        counts = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in outages if each.failed)
         operations = (op for path in paths for op in recorded.users_of(path)[0].operations if op.start > t0)
         fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=error_codes(operations), detail=counts)
         return Finding.of("fail", failed, fact)
     thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
     if thin:
         return unknown("; ".join(thin))
-    gap = max(each.longest_gap_ms for each in found)
+    gap = max(each.longest_gap_ms for each in outages)
     return Finding("pass", failed, f"{len(paths)} paths, longest time without a success {gap:g} ms")
 
 

@@ -1,4 +1,8 @@
-"""Checks a round that watched the user's maintenance, which may interrupt any store any number of times."""
+"""Checks a round that watched the user's maintenance, which may interrupt any store any number of times.
+
+The maintenance is the user's own command, such as an upgrade. It takes the place of the fault, and t0 is its start.
+Stock clients are ordinary client libraries with their own pools and retries.
+"""
 
 from __future__ import annotations
 
@@ -50,12 +54,14 @@ def _change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str
 @checks(TIMELINE)
 def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG001
     """Check that the maintenance was watched to its end, and reported no failure."""
-    found = facts(recorded)
-    if "ends" not in found:
-        return unknown(found.get("unfinished", "the end of the maintenance was not recorded"))
-    if found["ends"]:
-        return Finding.of("fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{found['begins']} {found['ends']}"))
-    return Finding("pass", 0, f"{found['begins']} succeeded")
+    maintenance = facts(recorded)
+    if "ends" not in maintenance:
+        return unknown(maintenance.get("unfinished", "the end of the maintenance was not recorded"))
+    if maintenance["ends"]:
+        return Finding.of(
+            "fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{maintenance['begins']} {maintenance['ends']}")
+        )
+    return Finding("pass", 0, f"{maintenance['begins']} succeeded")
 
 
 @checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
@@ -94,9 +100,9 @@ def total_outage(recorded: Round, bound: float) -> Finding:
     spans = interruptions(clients, recorded.hit_at)
     total = milliseconds(sum(end - start for start, end in spans))
     times, limit = "once" if len(spans) == 1 else f"{len(spans)} times", bound if total > bound else None
-    told = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=limit, detail=times)
+    summary = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=limit, detail=times)
     if total > bound:
         blind_ms = len(spans) * max(client.blind_ms for client in clients)
-        return Finding.of("fail" if total - blind_ms > bound else "not timed", total, told)
+        return Finding.of("fail" if total - blind_ms > bound else "not timed", total, summary)
     each = outage.each_outage(recorded, bound, [client.path for client in clients])
-    return Finding.of("pass", total, told) if each.verdict == "pass" else each
+    return Finding.of("pass", total, summary) if each.verdict == "pass" else each

@@ -1,4 +1,9 @@
-"""Measures how long a path was unavailable after the fault, and compares that with a bound."""
+"""Measures how long a path was unavailable after the fault, and compares that with a bound.
+
+A path is one client's route to one store, such as `vault/fresh`. t0 is the moment at which the fault took effect. A
+path has recovered once it has had a window: about 50 good operations in a row (`windows`). A prober is a client that
+starts operations at a fixed rate, without waiting for earlier ones. Other clients wait for each answer.
+"""
 
 from __future__ import annotations
 
@@ -135,29 +140,41 @@ def _with_counts(found: Outage, after: list[Operation], interruptions: list[Span
     )
 
 
-def _with_service(found: Outage, after: list[Operation], away: list[Span], t0: int) -> Outage:
-    """Add the service before and between the interruptions, as far as it was counted as outage.
-
-    Steady successes are service if they last 3 s, or longer than one of the interruptions beside them.
-    """
-    spans = [(0.0, found.at_least_ms), *(found.spans if found.ms is not None else ())]
-    counted = joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans)
-    good, served = sorted(op.end for op in after if op.outcome == "ok"), list[Span]()
-    for (before, start), (end, later) in pairwise([(t0 - SHORTEST_NS, t0), *away]):
-        successes = good[bisect_left(good, start) : bisect_right(good, end)]
-        lasts = end - start >= max(_LUCKY_NS, min(SHORTEST_NS, start - before, later - end))
-        is_steady = all(last - first < SHORTEST_NS for first, last in pairwise([start, *successes, end]))
-        if lasts and is_steady and len(successes) > _LUCKY_OPERATIONS:
-            served.append((start, end))
-    down = counted
-    for start, end in served:
-        down = [part for first, last in down for part in ((first, min(last, start)), (max(first, end), last))]
-        down = [(first, last) for first, last in down if first < last]
+def _with_service(found: Outage, after: list[Operation], interruptions: list[Span], t0: int) -> Outage:
+    """Add how much of the time that counts as outage really had service, and the stretches that had none."""
+    spans_ms = [(0.0, found.at_least_ms), *(found.spans if found.ms is not None else ())]
+    counted = joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans_ms)
+    served = _served_between(after, interruptions, t0)
+    down = _minus(counted, served)
     return replace(
         found,
         served_ms=milliseconds(overlap(counted, served)),
         down_spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in down if start < end),
     )
+
+
+def _served_between(after: list[Operation], interruptions: list[Span], t0: int) -> list[Span]:
+    """Return the stretches of service before and between the interruptions.
+
+    Steady successes are service if they last 3 s, or longer than one of the interruptions beside them.
+    """
+    success_times = sorted(op.end for op in after if op.outcome == "ok")
+    served = []
+    for (previous_start, start), (end, next_end) in pairwise([(t0 - SHORTEST_NS, t0), *interruptions]):
+        successes = success_times[bisect_left(success_times, start) : bisect_right(success_times, end)]
+        is_long = end - start >= max(_LUCKY_NS, min(SHORTEST_NS, start - previous_start, next_end - end))
+        is_steady = all(later - earlier < SHORTEST_NS for earlier, later in pairwise([start, *successes, end]))
+        if is_long and is_steady and len(successes) > _LUCKY_OPERATIONS:
+            served.append((start, end))
+    return served
+
+
+def _minus(spans: list[Span], removed: list[Span]) -> list[Span]:
+    """Return the parts of `spans` that lie outside all of `removed`."""
+    for start, end in removed:
+        parts = [part for first, last in spans for part in ((first, min(last, start)), (max(first, end), last))]
+        spans = [(first, last) for first, last in parts if first < last]
+    return spans
 
 
 def outage_of(client: Client, t0: int) -> Outage:
@@ -174,13 +191,13 @@ def _of_waiting(client: Client, t0: int) -> Outage:
     Each kind of request is measured alone, and is unavailable during each series of bad operations. Good service after
     `t0` or between two interruptions counts only if it lasts 3 s.
     """
-    kinds = {name: [op for op in ops if op.end > t0] for name, ops in client.by_request().items()}
-    after = [op for ops in kinds.values() for op in ops]
+    by_request = {name: [op for op in ops if op.end > t0] for name, ops in client.by_request().items()}
+    after = [op for ops in by_request.values() for op in ops]
     if not after:
         return Outage(client.path, None, 0.0, why=f"no operation of {client.title} after the fault")
-    away = [(max(start, t0), end) for ops in kinds.values() for start, end in _bad_series(ops, client.arrives)]
+    away = [(max(start, t0), end) for ops in by_request.values() for start, end in _bad_series(ops, client.arrives)]
     spans = joined([(t0, t0), *away], SHORTEST_NS)
-    down = [name for name, ops in kinds.items() if ops and ops[-1].outcome != "ok"]
+    down = [name for name, ops in by_request.items() if ops and ops[-1].outcome != "ok"]
     back, watched = spans[0][1], max(op.end for op in after) - spans[0][1]
     why = f"{described(client, down[0])} did not recover" if down else ""
     if not why and watched < SHORTEST_NS:
@@ -236,13 +253,13 @@ def judged(recorded: Round, client: Client, bound: float, healed: int | None = N
     return within(client, whole, bound, Fact(back, [client.title], ms=whole, was_ms=found.ms))
 
 
-def within(client: Client, ms: float, bound: float, told: Fact | str) -> Finding:
+def within(client: Client, ms: float, bound: float, fact: Fact | str) -> Finding:
     """Compare a time without service with its bound; not timed if the prober's interval could hide the difference."""
     if ms - client.blind_ms > bound:
-        return Finding.of("fail", ms, told)
+        return Finding.of("fail", ms, fact)
     if max(ms, client.blind_ms) > bound:
-        return Finding.of("not timed", ms, told, Fact(What.SPARSE, ms=client.blind_ms, detail="its operations"))
-    return Finding.of("pass", ms, told)
+        return Finding.of("not timed", ms, fact, Fact(What.SPARSE, ms=client.blind_ms, detail="its operations"))
+    return Finding.of("pass", ms, fact)
 
 
 def commonest_errors(operations: Iterable[Operation]) -> str:
@@ -293,6 +310,7 @@ def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 
 
 def _each(recorded: Round, client: Client, bound: float) -> Finding:
+    """Compare a client's longest interruption with the bound."""
     found, path = outage_of(client, recorded.hit_at), client.title
     longest = found.longest_downtime_ms
     if longest > bound:

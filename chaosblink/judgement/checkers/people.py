@@ -1,4 +1,8 @@
-"""Does everybody get in? Counts the arriving people who gave up, or found too many others waiting."""
+"""Checks that everybody gets in, when Locust's simulated people arrive at a fixed rate.
+
+A person retries a failed login for a few seconds and then gives up. A person is also turned away if too many others are
+waiting.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,9 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
     A person gives up within seconds, so counting those would overrule the promise that says how long it may last.
     """
     arrived = [each for each in recorded.arrivals if each.end > recorded.hit_at and each.outcome != "behind"]
-    out = [each for each in arrived if each.outcome in FATES]
+    locked_out = [each for each in arrived if each.outcome in FATES]
     early = _before_the_fault(recorded)
-    counted = early + (_beside(login_outages(recorded), out) if out and not in_outage else out)
+    counted = early + (_outside(login_outages(recorded), locked_out) if locked_out and not in_outage else locked_out)
     if len(counted) > bound:
         fates = Counter(FATES[each.outcome] for each in counted)
         detail = ("" if in_outage else " while logins were up") + ": "
@@ -38,9 +42,9 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
         return unknown("no arriving person was seen to get in after the fault")
     if incomplete := missing_arrivals(recorded):
         return unknown(incomplete)
-    in_outages = len(out) + len(early) - len(counted)
+    in_outages = len(locked_out) + len(early) - len(counted)
     excused = f"; {in_outages} came while logins were down" if in_outages else ""
-    return Finding("pass", len(counted), f"{len(arrived) - len(out)} of {len(arrived)} people got in{excused}")
+    return Finding("pass", len(counted), f"{len(arrived) - len(locked_out)} of {len(arrived)} people got in{excused}")
 
 
 def login_outages(recorded: Round) -> list[Span]:
@@ -56,13 +60,13 @@ def _before_the_fault(recorded: Round) -> list[Arrival]:
 
     Failed logins at that time have their own promises, or belong to the previous round.
     """
-    out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in FATES]
-    clients = [each.operations for each in recorded.users_of(LOGIN) if each.operations] if out else []
+    locked_out = [each for each in recorded.arrivals if each.end <= recorded.hit_at and each.outcome in FATES]
+    clients = [each.operations for each in recorded.users_of(LOGIN) if each.operations] if locked_out else []
     began = max((operations[0].start for operations in clients), default=0)
     failing = joined((op.start, op.end) for operations in clients for op in operations if op.outcome != "ok")
-    return _beside(failing, [each for each in out if each.due >= began])
+    return _outside(failing, [each for each in locked_out if each.due >= began])
 
 
-def _beside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:
+def _outside(spans: list[Span], people: list[Arrival]) -> list[Arrival]:
     """Return the people whose whole visit lay outside the spans."""
     return [each for each in people if not any(start <= each.end and each.due <= end for start, end in spans)]

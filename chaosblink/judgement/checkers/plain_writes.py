@@ -1,4 +1,8 @@
-"""Bounds the loss of plain writes in a round whose other promises are about writes that a replica confirmed."""
+"""Bounds the loss of plain writes in a round whose other promises are about writes that a replica confirmed.
+
+A confirmed write waits until a replica has it, and a plain write does not. A failover may lose plain writes, but only
+those that were in flight.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +23,15 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
     moments = [event.at for event in (*recorded.faults("bitten"), *(recorded.faults("reverted") if ends else ()))]
     acknowledged = [op for op in written if op.outcome == "ok" and store_of(op.path) == store]
     plain = [op for op in acknowledged if is_plain(op)] or acknowledged  # a round need not tell the two kinds apart
-    held = durability(written, recorded.final_reads, store)
-    lost = {op.id for op in plain} & {each for copy in held for each in (*copy.lost, *copy.lost_plain)}
-    far = max((distance_ms(op, moments) for op in plain if op.id in lost), default=0.0)
-    fact = partial(Fact, What.PLAIN_LOST, count=len(lost), of=len(plain), ms=far)
-    if far > bound:
-        return Finding.of("fail", far, fact(limit_ms=bound))
+    server_copies = durability(written, recorded.final_reads, store)
+    lost = {op.id for op in plain} & {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
+    farthest_ms = max((distance_ms(op, moments) for op in plain if op.id in lost), default=0.0)
+    fact = partial(Fact, What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms)
+    if farthest_ms > bound:
+        return Finding.of("fail", farthest_ms, fact(limit_ms=bound))
     if gaps := unread(recorded, store, copies):
         return unknown("; ".join(gaps))
-    return Finding.of("pass", far, fact() if lost else f"0 of {len(plain)} plain writes lost")
+    return Finding.of("pass", farthest_ms, fact() if lost else f"0 of {len(plain)} plain writes lost")
 
 
 def distance_ms(write: Operation, moments: list[int]) -> float:

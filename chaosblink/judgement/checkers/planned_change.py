@@ -1,4 +1,8 @@
-"""Does a planned change of leader cost less than a crash of the same component in the same run?"""
+"""Checks that a planned switchover costs less downtime than a crash of the same leader in the same run.
+
+Unlike other checkers, it reads all rounds of both experiments, and compares their medians. A time is "not timed" if it
+missed its bound, but our own machine was too slow to blame the platform.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +32,13 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     run = recorded.folder.parent.parent
     if not (run / crash).is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
-    mine, crashes = (_rounds(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
+    switchovers, crashes = (_rounds(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
     # A stall of our clients lengthens a crash, which would make the planned change look cheap.
     on_time = [each for each in crashes if not each.late_clients]
     crashes = on_time or [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
-    if not mine or not crashes:
-        return unknown(f"no outage was measured in {crash if mine else recorded.experiment}")
-    planned, crashed = (median(each.ms for each in found) for found in (mine, crashes))
+    if not switchovers or not crashes:
+        return unknown(f"no outage was measured in {crash if switchovers else recorded.experiment}")
+    planned, crashed = (median(each.ms for each in found) for found in (switchovers, crashes))
     share = round(100 * planned / max(crashed, 1), 1)
     summary = f"{planned / 1000:.1f} s (median), {share:g} % of the {crashed / 1000:.1f} s of {crash}"
     if share <= bound or planned <= CHEAP_MS:
@@ -42,11 +46,11 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     summary += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
     allowed = max(crashed * bound / 100, CHEAP_MS)
     fact = Fact(What.SHARE_OF_CRASH, ms=planned, was_ms=crashed, limit_ms=allowed, detail=summary)
-    if planned <= extended(allowed, median(each.untimed_ms for each in mine)):
+    if planned <= extended(allowed, median(each.untimed_ms for each in switchovers)):
         return Finding.of("not timed", share, fact, "the machine was slow meanwhile")
-    if all(each.starved for each in mine if each.ms >= planned):
+    if all(each.starved for each in switchovers if each.ms >= planned):
         return Finding("not timed", share, too_small=True).plus(fact, TOO_SMALL)
-    if all(each.full_before for each in mine if each.ms >= planned):
+    if all(each.full_before for each in switchovers if each.ms >= planned):
         return Finding.of("not timed", share, fact, FULL)
     return Finding.of("fail", share, fact)
 
@@ -57,10 +61,14 @@ class _Cost:
 
     ms: float
     untimed_ms: float
+    """The part of it in which the machine was slow, or our clients stood still."""
     stalled_ms: float
+    """The part of it in which our clients stood still."""
     late_clients: bool
     starved: bool
+    """Whether the machine was slow and had no idle CPU meanwhile."""
     full_before: bool
+    """Whether its cores were full before the fault."""
     outline: Round
     """The round without its recordings."""
 

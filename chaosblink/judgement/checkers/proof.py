@@ -1,4 +1,8 @@
-"""Checks the round itself: the recording counts, the fault hit, redundancy is back, and the fault is fully undone."""
+"""Checks the round itself: the recording counts, the fault hit, redundancy is back, and the fault is fully undone.
+
+In the timeline, a fault is `injecting`, then `bitten` once it is proven to have taken effect (t0), `reverted` when it
+is undone, and `healed` once no trace is left.
+"""
 
 from __future__ import annotations
 
@@ -59,8 +63,8 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     if not (journal := recorded.journal):
         return unknown(f"{JOURNAL} is missing")
     states = journal.get("steady_states") or {}
-    looks = [states.get("before"), *(states.get("during") or ()), states.get("after")]
-    probes = [probe for look in looks if look for probe in look.get("probes", ())]
+    checks_of_state = [states.get("before"), *(states.get("during") or ()), states.get("after")]
+    probes = [probe for one_check in checks_of_state if one_check for probe in one_check.get("probes", ())]
     missed = list(dict.fromkeys(probe["activity"]["name"] for probe in probes if not probe.get("tolerance_met")))
     if len(missed) > bound:
         return Finding.of("fail", len(missed), Fact(What.PROBES_MISSED, ids=missed))
@@ -98,6 +102,7 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     The time counts from t0. It counts from the fault's end if `since` is `heal`, or if the fault was held until the
     clients were served. A follower whose final read lacks its leader's writes is not back, whatever it reports.
     """
+    # `held` is how long the fault lasted. That time does not count.
     held = milliseconds((recorded.undone_at or recorded.hit_at) - recorded.hit_at)
     if since == "heal":
         if recorded.reverted is None:
@@ -154,8 +159,8 @@ def _answers(recorded: Round) -> list[Event]:
 
 def _regained_ms(answers: list[Event], t0: int) -> float:
     """Return the ms from t0 until redundancy returned for good; 0 if it was never seen to be lost."""
-    noes = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
-    return milliseconds(answers[noes[-1] + 1].at - t0) if noes else 0.0
+    denials = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
+    return milliseconds(answers[denials[-1] + 1].at - t0) if denials else 0.0
 
 
 @checks(HISTORY, TIMELINE, T0, sampled=False)

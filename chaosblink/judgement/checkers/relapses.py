@@ -2,6 +2,9 @@
 
 One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So the run watches until
 they have ceased, and only those count that still come when it gives up.
+
+Such a failure after a client's recovery is a *relapse*. A window is about 50 good operations in a row, or 3 to 10 s of
+them (`windows`).
 """
 
 from __future__ import annotations
@@ -65,17 +68,26 @@ def doubts(clients: Collection[Client], begun: int, since: int) -> list[str]:
 
 
 def _unceased(clients: Collection[Client], begun: int, since: int) -> Iterator[Relapses]:
+    """Yield each client's failures after `since` that have a new reason, and have not ceased."""
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > since]
     # While our own clients time out, servers time out on each other too, and refuse. An application may hang by itself.
     late = (op for op in bad if op.end - op.start >= LATE_NS and not op.path.startswith(OWN_PATH))
     busy = joined((op.start, op.end + SHORTEST_NS) for op in late)
     for client in clients:
-        started = dropwhile(lambda op: op.outcome != "ok", client.operations)
-        known = {TOO_SLOW, *(op.reason for op in started if op.end <= begun and op.outcome != "ok")}
-        own = [op for op in bad if op.path == client.path and not covered(busy, op.start, op.end + 1)]
-        for reason in sorted({op.reason for op in own} - known):
-            failures = [op for op in own if op.reason == reason]
-            times = len(joined(((op.start, op.start) for op in failures), SHORTEST_NS))
-            needed = min(GAPS * (failures[-1].start - since) / times, QUIET_NS if times > 1 else AFTER_A_STRAY_NS)
-            if client.operations[-1].start - failures[-1].start < max(needed, LONGEST_NS):
-                yield Relapses(client, failures, times, since)
+        after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)
+        old_reasons = {TOO_SLOW, *(op.reason for op in after_start_up if op.end <= begun and op.outcome != "ok")}
+        unexplained = [op for op in bad if op.path == client.path and not covered(busy, op.start, op.end + 1)]
+        for reason in sorted({op.reason for op in unexplained} - old_reasons):
+            failures = [op for op in unexplained if op.reason == reason]
+            occasions = len(joined(((op.start, op.start) for op in failures), SHORTEST_NS))
+            relapses = Relapses(client, failures, occasions, since)
+            if not _have_ceased(relapses):
+                yield relapses
+
+
+def _have_ceased(relapses: Relapses) -> bool:
+    """Return whether the client has been free of these failures for long enough."""
+    last = relapses.failures[-1].start
+    usual_gaps = GAPS * (last - relapses.since) / relapses.times
+    needed = min(usual_gaps, QUIET_NS if relapses.times > 1 else AFTER_A_STRAY_NS)
+    return relapses.client.operations[-1].start - last >= max(needed, LONGEST_NS)

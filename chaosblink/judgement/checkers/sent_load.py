@@ -1,4 +1,8 @@
-"""Was the stated load really sent? Requests that the platform itself held back are not missed."""
+"""Finds out whether Locust really sent the stated load. A good result under too little load proves nothing.
+
+Locust's simulated people arrive at a rate, and each makes one *visit* of several requests. Requests that the platform
+itself held back, by failing or answering slowly, do not count as missing.
+"""
 
 from __future__ import annotations
 
@@ -43,17 +47,23 @@ def missing_arrivals(recorded: Round) -> str:
     sent = sorted(op.start for op in recorded.clients[LOCUST].operations)
     if not sent:
         return ""
-    dues = sorted(each.due for each in recorded.arrivals)
-    apart = median([later - due for due, later in pairwise(dues)] or [0])
-    slowest = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
-    visits = [(each.due, each.end) for each in recorded.arrivals]
-    held_back, longest = _held_back(recorded), 0
-    for (_, start), (end, _) in pairwise(joined([(sent[0], sent[0]), *visits, (sent[-1], sent[-1])])):
-        if between := sent[bisect_left(sent, start) : bisect_right(sent, end)]:
-            longest = max(longest, between[-1] - between[0] - covered(held_back, between[0], between[-1]))
-    if longest <= VISIT_NS + max(apart, min(slowest, VISIT_NS)):
+    due_times = sorted(each.due for each in recorded.arrivals)
+    usual_gap = median([later - earlier for earlier, later in pairwise(due_times)] or [0])
+    slowest_visit = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
+    longest = _longest_time_without_visits(recorded, sent)
+    if longest <= VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS)):
         return ""
     return f"{ARRIVALS} is incomplete: it has no people for {longest / 1e9:.1f} s in which Locust sent requests"
+
+
+def _longest_time_without_visits(recorded: Round, sent: list[int]) -> int:
+    """Return the longest time (ns) in which requests were sent, at these sorted times, but no visit was recorded."""
+    visits = joined([(sent[0], sent[0]), *((each.due, each.end) for each in recorded.arrivals), (sent[-1], sent[-1])])
+    held_back, longest = _held_back(recorded), 0
+    for (_, gap_start), (gap_end, _) in pairwise(visits):
+        if in_gap := sent[bisect_left(sent, gap_start) : bisect_right(sent, gap_end)]:
+            longest = max(longest, in_gap[-1] - in_gap[0] - covered(held_back, in_gap[0], in_gap[-1]))
+    return longest
 
 
 def _share_of_people(recorded: Round) -> float:
@@ -70,6 +80,7 @@ def _share_of_requests(recorded: Round, rate: float) -> float:
 
 
 def _held_back(recorded: Round) -> list[Span]:
+    """Return the times in which the platform kept Locust from sending at its rate."""
     requests = recorded.clients[LOCUST].operations
     spans = [(op.start, op.end) for op in requests if op.outcome != "ok" or op.end - op.start > WAITS_NS]
     spans += [(each.due, each.end) for each in recorded.arrivals if each.tries > 1 or each.outcome == "crowded"]

@@ -1,4 +1,9 @@
-"""Does a round begin and end in normal service? Compares each client's last window with the one before the fault."""
+"""Checks that a round begins and ends in normal service, by the errors and the latency of each client.
+
+It compares a client's last window with its last one before the fault. A window is about 50 operations, and lasts 3 to
+10 s. An operation is bad if it fails or is too slow. In this module, `begun` is when the fault's injection began, and
+`calm` is when every client had recovered (both in ns).
+"""
 
 from __future__ import annotations
 
@@ -47,9 +52,12 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     """
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
-    rare = {path: Fact(What.RELAPSES, [path], detail=said) for path, said in still_failing(recorded).items()}
-    found = (down_before(one, begun) or abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
-    worse = [each for each in found if each]
+    rare_failures = {path: Fact(What.RELAPSES, [path], detail=why) for path, why in still_failing(recorded).items()}
+
+    def trouble(client: Client) -> Fact | None:
+        return down_before(client, begun) or abnormal(client, begun, calm, margin) or rare_failures.get(client.path)
+
+    worse = [fact for client in clients if (fact := trouble(client))]
     if len(worse) > bound:
         return replace(Finding.of("fail", len(worse), *worse), why=names([*map(str, worse)]))
     if failed_baseline := [str(fact) for client in clients if (fact := failing(until(client, begun)))]:
@@ -136,6 +144,7 @@ def latest_operations(operations: Sequence[Operation], since: int, calm: int) ->
 
 
 def _slower(name: str, earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> Fact | None:
+    """Return how the later latencies exceed a tolerance over the earlier ones; None if they do not."""
     before, after = _latencies(earlier), _latencies(later)
     for tolerance in (each for each in TOLERANCES if before and len(after) >= each.fewest):
         was, now = quantile(before, tolerance.quantile), quantile(after, tolerance.quantile)

@@ -1,4 +1,7 @@
-"""Do sessions and tokens from before the fault work after it, and does what was revoked or replaced stay refused?"""
+"""Checks that sessions and tokens from before the fault still work, and that revoked ones stay refused.
+
+The round has tried each of them after the recovery. An outcome of `fail` means that the answer was wrong.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Checks that no write is acknowledged by a replaced leader, or by a server without a majority."""
+"""Checks that no write is acknowledged by a replaced leader, or by a server without a majority.
+
+`leaders` supplies the evidence. There, a *term* is one server's time as leader. A patient writer has no deadline, and
+stays with its server during a failover. A confirmed write waits until a replica has it, and a plain write does not.
+"""
 
 from __future__ import annotations
 
@@ -91,6 +95,7 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
 
 
 def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:
+    """Return the pairs of terms in which a leader confirmed writes after its successor's first one."""
     firsts = {term: min(term.confirmed, key=lambda op: op.end) for term in led if term.confirmed}
     found = []
     for old, new in combinations(sorted(firsts, key=lambda term: firsts[term].end), 2):

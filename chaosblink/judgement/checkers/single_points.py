@@ -1,4 +1,8 @@
-"""Were users served while a server was away? If not, it is a single point of failure."""
+"""Checks that users were served while a server was away. If they were not, it is a single point of failure.
+
+The experiment takes its victims away for a planned time, and then undoes that fault. Only the service at the end of
+that time counts, so a failover may take as long as it needs.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Checks that a staged fault hit at its stage of the failover, and how quickly."""
+"""Checks that a staged fault hit at its stage of the failover, and how quickly.
+
+Such an experiment injects a fault, waits until the servers' logs show a stage such as `promoting`, and then undoes the
+fault or injects a second one.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Checks a storm: its faults hit and were undone, logins and redundancy returned, one server led, and what was lost."""
+"""Checks a storm: its faults hit and were undone, logins and redundancy returned, one server led, and what was lost.
+
+A storm is one long round with several *waves*. Each wave injects some faults at once, undoes them, and waits for the
+recovery. A confirmed write waits until a replica has it, and a plain write does not.
+"""
 
 from __future__ import annotations
 
@@ -48,13 +52,13 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
     def judge(wave: Round, ended: int) -> Finding:
         logins = [op for op in wave.on("login") if op.start > ended]
         series = by_outcome(logins)
-        long = [ops for ops in series if len(ops) >= IN_A_ROW]
-        if not long:
+        long_series = [ops for ops in series if len(ops) >= IN_A_ROW]
+        if not long_series:
             return unknown(f"{IN_A_ROW} successful logins in a row were not recorded")
-        failed_since = sum(op.outcome != "ok" for op in logins if op.start > long[-1][-1].start)
-        if long[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
+        failed_since = sum(op.outcome != "ok" for op in logins if op.start > long_series[-1][-1].start)
+        if long_series[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
             return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
-        ms = 0.0 if long[-1] is series[0] else milliseconds(long[-1][0].end - ended)
+        ms = 0.0 if long_series[-1] is series[0] else milliseconds(long_series[-1][0].end - ended)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
     return _each_wave(recorded, judge)
@@ -81,21 +85,25 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
     """
     found = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
     judged = recorded.stores(stores)
-    gone = {each for copy in durability.copies_of(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
-    if found.verdict == "fail" or not gone:
+    lost_ids = {each for copy in durability.copies_of(recorded, judged) for each in (*copy.lost, *copy.lost_plain)}
+    if found.verdict == "fail" or not lost_ids:
         return found
-    if confirmed := sum(op.id in gone and not durability.is_plain(op) for op in recorded.patient):
+    if confirmed := sum(op.id in lost_ids and not durability.is_plain(op) for op in recorded.patient):
         why = f"{confirmed} writes that a replica had confirmed were lost"
         return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *found.facts])
     moments = {store: durability.moments_in(recorded, store, "bitten", "reverted") for store in judged}
     writes = [op for op in recorded.written if op.outcome == "ok" and store_of(op.path) in judged]
-    far = max(distance_ms(op, moments[store_of(op.path)] or [0]) for op in writes if op.id in gone)
-    if far > bound:
-        return Finding.of("fail", far, Fact(What.PLAIN_LOST, count=len(gone), of=len(writes), ms=far, limit_ms=bound))
+    farthest_ms = max(distance_ms(op, moments[store_of(op.path)] or [0]) for op in writes if op.id in lost_ids)
+    if farthest_ms > bound:
+        return Finding.of(
+            "fail",
+            farthest_ms,
+            Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms, limit_ms=bound),
+        )
     if found.verdict != "pass":
         return found
-    lost = Fact(What.PLAIN_LOST, count=len(gone), of=len(writes), ms=far)
-    return Finding.of("pass", far, lost, *durability.caveats(recorded, judged))
+    lost = Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms)
+    return Finding.of("pass", farthest_ms, lost, *durability.caveats(recorded, judged))
 
 
 def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Finding:

@@ -1,4 +1,8 @@
-"""Do transfers between two accounts keep their total, and does each read what the previous one wrote?"""
+"""Checks transactions with transfers between two accounts, like Jepsen's bank test.
+
+Each transfer reads both balances and the id of the last transfer, and moves 1 from account `a` to account `b`. The
+balances must add up to 0, and each transfer must read what the previous one wrote.
+"""
 
 from __future__ import annotations
 
@@ -90,25 +94,33 @@ def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) 
     """
     transfers = list(transfers)
     by_id = {transfer.id: transfer for transfer in transfers}
-    for transfer in transfers:
+
+    def is_impossible(transfer: Transfer) -> bool:
+        """Return whether what a transfer read is wrong by itself, whatever the order."""
         if transfer.found.keys() != {"a", "b"}:
-            return [transfer]
-        (last, a), (last_of_b, b) = transfer.found["a"], transfer.found["b"]
-        possible = (last in by_id or last in unsure) and 0 < b < len(transfers) + len(unsure) if last else b == 0
-        if last != last_of_b or a + b or last == transfer.id or not possible:
-            return [transfer]
+            return True
+        (previous, balance_a), (previous_of_b, balance_b) = transfer.found["a"], transfer.found["b"]
+        if previous != previous_of_b or balance_a + balance_b != 0 or previous == transfer.id:
+            return True
+        if not previous:
+            return balance_b != 0
+        return not ((previous in by_id or previous in unsure) and 0 < balance_b < len(transfers) + len(unsure))
+
+    if impossible := next(filter(is_impossible, transfers), None):
+        return [impossible]
+    # Both also keep the transfer whose reading showed it.
     holders: dict[int, tuple[str, Transfer]] = {}
     places: dict[str, tuple[int, Transfer]] = {}
     for transfer in transfers:
         if by_id[transfer.id] is not transfer:
             return [transfer, by_id[transfer.id]]
         for place, name in _places(transfer):
-            for claimed, (known, by) in (
-                (name, holders.setdefault(place, (name, transfer))),
-                (place, places.setdefault(name, (place, transfer))),
-            ):
-                if claimed != known:
-                    return [by, transfer]
+            known_holder, witness = holders.setdefault(place, (name, transfer))
+            if known_holder != name:
+                return [witness, transfer]
+            known_place, witness = places.setdefault(name, (place, transfer))
+            if known_place != place:
+                return [witness, transfer]
     return []
 
 
@@ -152,6 +164,7 @@ def _describe_access(access: Access, since: int) -> str:
 
 
 def _proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:
+    """Return a pass, unless too few transfers were acknowledged to prove anything."""
     before = sum(op.end <= recorded.hit_at for op, _ in done)
     after = sum(op.start > recorded.hit_at for op, _ in done)
     if not before or not after:

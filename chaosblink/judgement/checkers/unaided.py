@@ -1,4 +1,7 @@
-"""Does the platform recover by itself? Finds the clients that were still without service when we undid the fault."""
+"""Checks that the platform recovers by itself: no client may still be without service when we undo the fault.
+
+The run keeps the fault in place until every client is served again, or until the promised time has clearly passed.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +27,13 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
     clients, held = recorded.clients.values(), milliseconds(undone - recorded.hit_at)
     waiting = {client.title: what for client in clients if (what := waited_for_undo(recorded, client))}
     if len(waiting) > bound:
-        alike = {what: [title for title in waiting if waiting[title] == what] for what in waiting.values()}
-        facts = (Fact(What.NO_FAILOVER, alike[how], ms=held, needed_undo=how == ONLY_AFTER_UNDO) for how in alike)
+        titles_by_fate: dict[str, list[str]] = {}
+        for title, fate in waiting.items():
+            titles_by_fate.setdefault(fate, []).append(title)
+        facts = (
+            Fact(What.NO_FAILOVER, titles, ms=held, needed_undo=fate == ONLY_AFTER_UNDO)
+            for fate, titles in titles_by_fate.items()
+        )
         return Finding.of("fail", len(waiting), *facts)
     if silent := [each.title for each in clients if not _served(each.operations, _since(recorded, each), undone)]:
         return unknown(f"no operation of {names(silent)} succeeded shortly before we undid the fault")

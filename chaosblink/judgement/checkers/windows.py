@@ -1,4 +1,4 @@
-"""Defines the window: the stretch of good operations that proves normal service."""
+"""Defines the *window*, a stretch of good operations that proves normal service, and computes with spans of time."""
 
 from __future__ import annotations
 

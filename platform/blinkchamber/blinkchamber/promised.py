@@ -1,4 +1,8 @@
-"""BlinkChamber's entry in `chaosblink.promises`: its release gates, and what the experiments' methods must know."""
+"""BlinkChamber's entry in `chaosblink.promises`: its release gates, and what the experiments' methods must know.
+
+The engine reads the three paths below, and calls `completed` whenever it reads a run.json. A stand-in is a small
+program of ours that replaces a product, such as ZITADEL.
+"""
 
 from typing import Any
 
@@ -36,8 +40,8 @@ def _identity(facts: dict[str, Any]) -> str:
     """Name the server that served a run's logins."""
     if on_stand_in(facts):
         return "a stand-in, not ZITADEL"
-    told = _identity_version(facts)
-    return told if told.startswith("ZITADEL") else "ZITADEL, version not told"
+    version = _identity_version(facts)
+    return version if version.startswith("ZITADEL") else "ZITADEL, version not told"
 
 
 def _with_words(facts: dict[str, Any]) -> dict[str, Any]:

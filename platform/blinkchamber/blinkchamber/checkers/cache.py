@@ -1,4 +1,7 @@
-"""Did every ZITADEL node use its cache before the fault, and when did it use it again?"""
+"""Checks that every ZITADEL node used its Redis cache before the fault, and uses it again soon after.
+
+Logins also succeed without the cache, so they cannot show this. The round has sampled which nodes were using it.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +25,19 @@ class _What(Wording):
 
 @checks(CACHE_USE, TIMELINE, T0, timing=True)
 def cache_in_use(recorded: Round, bound: float) -> Finding:
-    """Every node used the cache just before the fault, and uses it without a pause from `bound` ms after it."""
+    """Check that every node used the cache just before the fault, and without a pause from `bound` ms after it."""
     try:
-        looks = read_events(recorded.folder / CACHE_USE)
+        samples = read_events(recorded.folder / CACHE_USE)
     except (HistoryError, OSError) as error:
         return unknown(f"the use of the cache was not recorded: {error}")
     t0, pause = recorded.hit_at, _longest_pause(recorded)
-    if not looks or not looks[0].at < t0 < looks[-1].at - pause:
+    if not samples or not samples[0].at < t0 < samples[-1].at - pause:
         return unknown("the use of the cache was not recorded both before and after the fault")
-    used = {node: _times(looks, node) for node in looks[0].data["nodes"]}
+    used = {node: _times(samples, node) for node in samples[0].data["nodes"]}
     if idle := [node for node, times in used.items() if not any(t0 - pause <= at <= t0 for at in times)]:
         return Finding.of("fail", None, Fact(_What.CACHE_UNUSED_BEFORE, idle))
-    if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - pause]:
-        waited = milliseconds(looks[-1].at - t0)
+    if gone := [node for node, times in used.items() if times[-1] < samples[-1].at - pause]:
+        waited = milliseconds(samples[-1].at - t0)
         return Finding.of("fail" if waited > bound else "unknown", None, Fact(_What.CACHE_UNUSED, gone, ms=waited))
     ends = [after for times in used.values() for before, after in pairwise(times) if after - before > pause]
     back = milliseconds(max([t0, *ends]) - t0)

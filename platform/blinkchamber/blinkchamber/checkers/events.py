@@ -1,8 +1,13 @@
-"""Events reach their consumer: in time, all of them, once, and in the order in which ZITADEL wrote them."""
+"""Checks that events reach their consumer: in time, all of them, once, and in the order in which ZITADEL wrote them.
+
+The event relay carries ZITADEL's events to the consumer through three lists, one for each priority. At its end, a round
+reads each list from both sides: what ZITADEL's store has written, and what the consumer has committed.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
+from itertools import product
 from typing import NamedTuple
 
 from chaosblink.history import Operation
@@ -36,12 +41,12 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
     if not recorded.event_reads and not (recorded.folder / EVENT_READS).exists():
         return [], f"{EVENT_READS} is missing"
     reads = {(read.source, read.queue): read for read in recorded.event_reads}
-    gaps = [
-        f"{source} {queue}: {reads[source, queue].why or 'incomplete' if (source, queue) in reads else 'not read'}"
-        for source in ("store", "consumer")
-        for queue in QUEUES
-        if (source, queue) not in reads or not reads[source, queue].complete
-    ]
+    gaps = []
+    for source, queue in product(("store", "consumer"), QUEUES):
+        if (read := reads.get((source, queue))) is None:
+            gaps.append(f"{source} {queue}: not read")
+        elif not read.complete:
+            gaps.append(f"{source} {queue}: {read.why or 'incomplete'}")
     if gaps:
         return [], "; ".join(gaps)
     sides = [
@@ -54,17 +59,17 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
 
 @checks(EVENT_READS, counts_losses=True)
 def events_delivered(recorded: Round, bound: float) -> Finding:
-    """At most `bound` events are lost (written, not delivered from their list) or phantoms (delivered, not written)."""
+    """Check that at most `bound` events were written but not delivered, or delivered but never written."""
     sides, why = both_sides(recorded)
     if why:
         return unknown(why)
     wrong = [(side.queue, kind, ids) for side in sides for kind, ids in _wrong(side).items() if ids]
     count = sum(len(ids) for _, _, ids in wrong)
     if count > bound:
-        told = [
+        facts = [
             Fact(What.WRONG_ITEMS, server=queue, count=len(ids), ids=ids, detail=kind) for queue, kind, ids in wrong
         ]
-        return Finding.of("fail", count, *told)
+        return Finding.of("fail", count, *facts)
     written = ", ".join(f"{len(side.written)} {side.queue}" for side in sides)
     return Finding("pass", count, f"every event was delivered: {written}")
 
@@ -78,7 +83,7 @@ def _wrong(side: BothSides) -> dict[str, list[str]]:
 
 @checks(EVENT_READS, wrong_data="events twice")
 def events_once(recorded: Round, bound: float) -> Finding:
-    """At most `bound` events were delivered more than once, over all lists."""
+    """Check that at most `bound` events were delivered more than once, over all lists."""
     sides, why = both_sides(recorded)
     if why:
         return unknown(why)
@@ -89,13 +94,13 @@ def events_once(recorded: Round, bound: float) -> Finding:
     if len(twice) > bound:
         return Finding.of("fail", len(twice), Fact(_What.EVENTS_TWICE, count=len(twice), ids=twice))
     removed = sum(side.removed for side in sides)
-    told = f"{len(counts)} events took effect once; {removed} duplicates arrived and were removed"
-    return Finding("pass", len(twice), told)
+    summary = f"{len(counts)} events took effect once; {removed} duplicates arrived and were removed"
+    return Finding("pass", len(twice), summary)
 
 
 @checks(EVENT_READS, wrong_data="events out of order")
 def events_in_order(recorded: Round, bound: float) -> Finding:
-    """At most `bound` events were delivered after one that was written later in the same list.
+    """Check that at most `bound` events were delivered after one that was written later in the same list.
 
     Only the first delivery of an event counts: another checker counts the others.
     """
@@ -107,8 +112,8 @@ def events_in_order(recorded: Round, bound: float) -> Finding:
     late = {side.queue: out_of_order(side.written, side.delivered) for side in sides}
     count = sum(map(len, late.values()))
     if count > bound:
-        told = (Fact(_What.EVENTS_OUT_OF_ORDER, server=queue, count=len(ids), ids=ids) for queue, ids in late.items())
-        return Finding.of("fail", count, *(fact for fact in told if fact.count))
+        facts = (Fact(_What.EVENTS_OUT_OF_ORDER, server=queue, count=len(ids), ids=ids) for queue, ids in late.items())
+        return Finding.of("fail", count, *(fact for fact in facts if fact.count))
     return Finding("pass", count, f"{sum(len(side.delivered) for side in sides)} events in order")
 
 
@@ -131,7 +136,7 @@ LATE = "delivery:"
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)
 def events_arrive(recorded: Round, bound: float | None) -> Finding:
-    """Every event of the round arrived within `bound` ms; without a bound, within what the live settings allow.
+    """Check that every event arrived within `bound` ms; without a bound, within what the live settings allow.
 
     For an event in flight at the fault, the time counts from the fault on: the formula is about the cost of a fault,
     and an experiment may have held the event back before.

@@ -1,4 +1,8 @@
-"""Does the cluster refuse to make a pod while the Vault Agent Injector is down?"""
+"""Checks that the cluster refuses to create a pod while the Vault Agent Injector is down.
+
+A pod without the injected agent would have no secrets. The fault deletes pods, and its proof records which new ones
+were `made`, and how the webhook `refused` others.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +18,14 @@ class _What(Wording):
 
 @checks(TIMELINE, wrong_data="writes that had to be refused")
 def refused(recorded: Round, bound: float) -> Finding:
-    """At most `bound` pods were made in place of those deleted, and the webhook's refusal was seen."""
+    """Check that at most `bound` pods were made in place of those deleted, and the webhook's refusal was seen."""
     proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten")]
-    told = [proof for proof in proofs if "made" in proof and "refused" in proof]
-    if not told:
+    replacements = [proof for proof in proofs if "made" in proof and "refused" in proof]
+    if not replacements:
         return unknown("it was not recorded whether new pods replaced the victims")
-    made = [str(name) for proof in told for name in proof["made"]]
+    made = [str(name) for proof in replacements for name in proof["made"]]
     if len(made) > bound:
         return Finding.of("fail", len(made), Fact(_What.NOT_INJECTED, ids=made))
-    if not all(proof["refused"] for proof in told):
+    if not all(proof["refused"] for proof in replacements):
         return unknown("the webhook was not tested: no attempt to create a pod was refused")
-    return Finding("pass", len(made), f"refused: {told[0]['refused']}")
+    return Finding("pass", len(made), f"refused: {replacements[0]['refused']}")

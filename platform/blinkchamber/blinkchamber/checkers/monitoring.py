@@ -1,4 +1,4 @@
-"""Does the platform's own monitoring send the right alert, once and in time, and do metrics stay in bounds?"""
+"""Checks that the platform's monitoring sends the right alert, once and in time, and that metrics stay in bounds."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class _What(Wording):
 
 @checks(METRICS, TIMELINE, T0)
 def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding:
-    """The alert that `expected` names for the component under fault fires within `bound` ms, once, and is resolved.
+    """Check that the alert that `expected` names for the component fires within `bound` ms, once, and is resolved.
 
     No other alert reaches the receiver meanwhile: one cause sends one alert. It counts when it arrives, which takes up
     to scrape (5 s) + evaluation (5 s) + `for` + `group_wait` (1 s) + `peer-timeout` (3 s).
@@ -35,54 +35,54 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
     if missing := _missing(recorded):
         return missing
     wanted = expected[recorded.component]
-    mine = [bite for bite in recorded.faults("bitten") if str(bite.data.get("selector")).startswith(recorded.component)]
-    hit_at = mine[0].at if mine else recorded.hit_at  # parts of monitoring may have been hit before
-    came = [event for event in _told(recorded, "alert") if event.at > hit_at]
-    alerts = [event for event in came if event.data["alert"] == wanted]
+    hits = [bite for bite in recorded.faults("bitten") if str(bite.data.get("selector")).startswith(recorded.component)]
+    hit_at = hits[0].at if hits else recorded.hit_at  # parts of monitoring may have been hit before
+    arrived = [event for event in _events(recorded, "alert") if event.at > hit_at]
+    alerts = [event for event in arrived if event.data["alert"] == wanted]
     firing = [event for event in alerts if event.data["status"] == "firing"]
     if not firing:
         return Finding.of("fail", None, Fact(_What.NO_ALERT, detail=wanted))
     took = milliseconds(firing[0].at - hit_at)
-    others = [f"{event.data['alert']} {event.data['status']}" for event in came if event not in alerts]
-    faults = [
+    others = [f"{event.data['alert']} {event.data['status']}" for event in arrived if event not in alerts]
+    mistakes = [
         (Fact(_What.ALERT_REPEATED, count=len(firing), detail=wanted), len(firing) > 1),
         (Fact(_What.OTHER_ALERTS, ids=others), bool(others)),
         (Fact(_What.ALERT_UNRESOLVED, detail=wanted), alerts[-1].data["status"] != "resolved"),
         (Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted), took > bound),
     ]
-    if wrong := [fault for fault, there in faults if there]:
+    if wrong := [fact for fact, happened in mistakes if happened]:
         return Finding.of("fail", took, *wrong)
     return Finding("pass", took, f"{wanted} reached the receiver after {took:g} ms and was resolved")
 
 
 @checks(METRICS, TIMELINE, T0)
 def metric(recorded: Round, bound: float, expression: str) -> Finding:
-    """No sample of a PromQL expression after t0 is above `bound`; unknown if samples are missing for a while."""
+    """Check that no sample of a PromQL expression after the fault is above `bound`; unknown if many are missing."""
     if missing := _missing(recorded):
         return missing
-    samples = [event for event in _told(recorded, "sample") if event.data["expression"] == expression]
+    samples = [event for event in _events(recorded, "sample") if event.data["expression"] == expression]
     values = [float(event.data["value"]) for event in samples if event.at > recorded.hit_at]
     if not values or any(map(math.isnan, values)):
         return unknown(f"Prometheus has no value of {expression} after the fault")
     highest = max(values)
     sampled = sorted(event.at for event in samples if event.at > recorded.hit_at)
-    read_at = _told(recorded, "monitoring")[0].at
+    read_at = _events(recorded, "monitoring")[0].at
     gap = max(later - at for at, later in pairwise([recorded.hit_at, *sampled, read_at]))
     if highest <= bound and milliseconds(gap) > LONGEST_GAP_MS:
         return unknown(f"Prometheus has no value of {expression} for {milliseconds(gap):g} ms after the fault")
-    told = Fact(_What.METRIC, count=len(values), detail=f"{highest:g}")
-    return Finding.of("pass" if highest <= bound else "fail", highest, told)
+    summary = Fact(_What.METRIC, count=len(values), detail=f"{highest:g}")
+    return Finding.of("pass" if highest <= bound else "fail", highest, summary)
 
 
-def _told(recorded: Round, kind: str) -> list[Event]:
+def _events(recorded: Round, kind: str) -> list[Event]:
     return [event for event in recorded.metrics if event.kind == kind]
 
 
 def _missing(recorded: Round) -> Finding | None:
     """Return why monitoring says nothing: it is not deployed, or it did not answer."""
-    told = _told(recorded, "monitoring")
-    if not told:
+    statuses = _events(recorded, "monitoring")
+    if not statuses:
         return unknown("the round does not say whether monitoring is deployed")
-    if not told[0].data["deployed"]:
-        return Finding("not run", None, str(told[0].data["why"]))
-    return unknown(str(told[0].data["why"])) if told[0].data["why"] else None
+    if not statuses[0].data["deployed"]:
+        return Finding("not run", None, str(statuses[0].data["why"]))
+    return unknown(str(statuses[0].data["why"])) if statuses[0].data["why"] else None

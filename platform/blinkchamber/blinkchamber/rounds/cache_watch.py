@@ -27,7 +27,7 @@ NAMED = "zitadel:"
 
 @contextmanager
 def watched(target: Target, component: str, folder: Path) -> Iterator[None]:
-    """Record the use of the cache meanwhile, if Redis is the component under fault and ZITADEL itself runs."""
+    """Record the use of the cache during the block, if Redis is the component under fault and ZITADEL itself runs."""
     if component != Redis.name or not runs_program(target.settings):
         yield
         return
