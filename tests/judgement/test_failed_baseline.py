@@ -37,4 +37,4 @@ def test_a_round_of_an_earlier_release_keeps_its_verdict():
 def test_readers_get_the_earlier_outage_in_seconds():
     found = judged(NORMAL, recorded(OUTAGE, SOUND, machine_watched=True, locust_rate=0))
     assert " ms before the fault" in found.why
-    assert " s before the fault" in found.facts[0]["text"]
+    assert " s before the fault" in found.facts[0].text

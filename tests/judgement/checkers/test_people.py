@@ -18,6 +18,7 @@ from chaosblink.report.rounds.figures import figures
 from chaosblink.runs import evidence
 from tests.support import answers
 from tests.support.synthetic_run import build
+from tests.support.verdicts import a_verdict
 
 KILL, SECOND = "postgresql-primary-kill", 10**9
 
@@ -160,7 +161,7 @@ def test_service_between_two_failures_excuses_no_person(recorded):
 
 
 def remarks(*rounds):
-    kept = ({"verdict": "pass"}, SimpleNamespace(checker="people", arguments={}))
+    kept = a_verdict({"verdict": "pass"}, SimpleNamespace(checker="people", arguments={}))
     return answers.logins([kept], [*map(figures, rounds)]).remarks
 
 

@@ -16,6 +16,7 @@ from chaosblink.judgement.checkers.outage import after_heal
 from chaosblink.judgement.checkers.proof import redundancy
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.single_leader import no_majority
+from chaosblink.recording.readiness import Readiness, Reading, Size
 from tests.support.synthetic_history import T0, a_round, around, role
 from tests.support.synthetic_scenarios import MS, SECOND
 
@@ -226,8 +227,8 @@ def bounded(recorded: Round, side: Any, bound: float = 3000) -> Any:
 
 
 def test_no_bound_allows_the_loss_of_older_data() -> None:
-    recorded, keys = redis_round([500]), {"before": 10_000, "after": 3}
-    recorded.settings["readiness"] = {when: {"sizes": {"redis-2": {"bytes": 1, "keys": keys[when]}}} for when in keys}
+    recorded = redis_round([500])
+    recorded.readiness = Readiness(*(Reading(sizes={"redis-2": Size(1, keys)}) for keys in (10_000, 3)))
     finding = bounded(recorded, "after")
     assert (finding.verdict, finding.measured) == ("fail", None)
     assert "had 10,000 keys" in finding.why
