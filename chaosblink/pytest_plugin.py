@@ -58,8 +58,8 @@ def chaos(pytestconfig: pytest.Config) -> Chaos:
     """Inject faults under load: `chaos.run(EXPERIMENT)`, or `with chaos.during(EXPERIMENT) as fault`."""
     from .testing import Chaos
 
-    made = Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None))
-    return pytestconfig.stash.setdefault(_CHAOS, made)
+    fixture = Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None))
+    return pytestconfig.stash.setdefault(_CHAOS, fixture)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -77,7 +77,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     if hasattr(item.config, UNDER_WAY):
         vars(report)["chaos_experiment"] = str(getattr(getattr(item, "cls", None), "experiment", ""))
     if _CHAOS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
-        item.config.stash[_CHAOS]._annotate(item, report)
+        item.config.stash[_CHAOS].annotate(item, report)
 
 
 class _Reporter:
@@ -126,8 +126,8 @@ class _Reporter:
 def _add_failure(session: pytest.Session, name: str, message: str) -> None:
     """Report a failed test that was never collected. `--last-failed` and `--stepwise` could not run it again."""
     manager = session.config.pluginmanager
-    deaf = [each for each in map(manager.get_plugin, ("lfplugin", "stepwiseplugin", "session")) if each]
-    log = manager.subset_hook_caller("pytest_runtest_logreport", deaf)
+    left_out = [each for each in map(manager.get_plugin, ("lfplugin", "stepwiseplugin", "session")) if each]
+    log = manager.subset_hook_caller("pytest_runtest_logreport", left_out)
     node, location = f"chaosblink::{name}", ("chaosblink", 0, name)
     session.testscollected += 1
     session.config.hook.pytest_runtest_logstart(nodeid=node, location=location)

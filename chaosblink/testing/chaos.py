@@ -1,8 +1,14 @@
-"""The ways in which a test injects a fault, or has its own maintenance watched."""
+"""Defines the pytest fixture `chaos`, through which a test injects a fault or has its own maintenance watched.
+
+Each call starts `chaosblink run` as a child process (`command`), and talks to it through files in that command's
+folder. Waiting is written once, as generators, for both `with` and `async with` (`steps`).
+
+If `chaosblink run` has started pytest itself, its rounds are already over. The fixture then gets that run as
+`under_way`, and only returns what it has recorded.
+"""
 
 from __future__ import annotations
 
-import copy
 import json
 import os
 import shlex
@@ -15,7 +21,7 @@ from typing import Any, NoReturn
 import pytest
 
 from . import command, conclusion, steps
-from .maintenance import EXPERIMENT, READY, Maintenance
+from .maintenance import EXPERIMENT, READY, Maintenance, send
 from .result import Result
 
 __tracebackhide__ = True
@@ -33,23 +39,33 @@ _NOT_FOR_TESTS = (
 )
 """Options of `run` that choose the experiments, or need a whole run."""
 _IN_PYTEST = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
+"""The options in the engine's messages, and what they are called in pytest."""
 _LEAVE_OUT = '-m "not chaos" leaves out these tests'
 _ROUND, _UNSERVED, _RELEASED = "round", "unserved.json", "released"
 """The files through which a block talks to its run; the other side is the engine's runs/for_pytest.py."""
 
 
-class _Fault:
-    """What plain and async tests know of a fault."""
+def _fault_events(run: command.Command, name: str) -> list[dict[str, Any]]:
+    """Return the events of the round in progress in which its fault took effect (`bitten`) or ended (`reverted`)."""
+    try:
+        timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
+    except FileNotFoundError:
+        return []
+    events = [json.loads(line) for line in timeline.split(b"\n")[:-1] if b'"fault"' in line]
+    return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == name]
 
-    def __init__(self, run: command.Command) -> None:
-        self._run = run
-        self._result: Result | None = None
-        self.victims: list[str] = []
+
+class _Fault:
+    """What plain and async tests know of a fault. `results` gets the round's result once the block has ended."""
+
+    def __init__(self, run: command.Command, victims: list[str], results: list[Result]) -> None:
+        self._run, self._results = run, results
+        self.victims = victims
         """The servers that it has hit."""
 
     def _await_service(self) -> steps.Steps:
         answer = self._run.folder / _UNSERVED
-        yield from self._run._await(answer.exists)
+        yield from self._run.wait_in_steps(answer.exists)
         if not answer.exists():
             raise AssertionError("the round ended before the clients were served")
         if unserved := json.loads(answer.read_bytes()):
@@ -58,17 +74,9 @@ class _Fault:
     @property
     def result(self) -> Result:
         """What the round measured."""
-        if self._result is None:
+        if not self._results:
             raise AssertionError("the round is not over: read fault.result after the `with` block")
-        return self._result
-
-    def _events(self, name: str) -> list[dict[str, Any]]:
-        try:
-            timeline = Path((self._run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
-        except FileNotFoundError:
-            return []
-        events = [json.loads(line) for line in timeline.split(b"\n")[:-1] if b'"fault"' in line]
-        return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == name]
+        return self._results[0]
 
 
 class Fault(_Fault):
@@ -87,14 +95,29 @@ class AsyncFault(_Fault):
         await steps.run_async(self._await_service())
 
 
+class _Calls:
+    """What the fixture shares with those that `chaos.on` returns."""
+
+    def __init__(self) -> None:
+        self.busy = threading.Lock()
+        self.results: list[Result] = []
+        """The results that the current test has made."""
+
+
 class Chaos:
     """The fixture `chaos`. Every call injects a new fault, except in `chaosblink run`, whose rounds it returns."""
 
-    def __init__(self, config: pytest.Config, shared: Path, under_way: Any = None) -> None:
+    def __init__(
+        self,
+        config: pytest.Config,
+        shared: Path,
+        under_way: Any = None,
+        *,
+        platform: Path | None = None,
+        calls: _Calls | None = None,
+    ) -> None:
         self._config, self._shared, self._under_way = config, shared, under_way
-        self._of_this_test: list[Result] = []
-        self._busy = threading.Lock()
-        self._platform: Path | None = None
+        self._platform, self._calls = platform, calls or _Calls()
 
     def on(self, platform: str | os.PathLike[str]) -> Chaos:
         """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
@@ -102,9 +125,7 @@ class Chaos:
             pytest.skip("chaos.on needs its own rounds, and those of `chaosblink run` are over: use pytest")
         if not isinstance(platform, str | os.PathLike):
             self._refuse("chaos.on takes the path of a platform file: write the file first, as YAML or JSON")
-        other = copy.copy(self)  # it shares the lock and this test's results
-        other._platform = Path(platform).absolute()
-        return other
+        return Chaos(self._config, self._shared, platform=Path(platform).absolute(), calls=self._calls)
 
     def run(self, experiment: str | os.PathLike[str], rounds: int | None = None) -> Result:
         """Run an experiment, given by its name or file, and return what it measured. The default is one round."""
@@ -123,19 +144,18 @@ class Chaos:
         """Run one round, enter the block once its fault has hit, and keep the fault until the block ends."""
         return steps.Block(lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault))
 
-    def _during(self, experiment: str, kind: type[_Fault]) -> steps.Steps:
+    def _during(self, experiment: str, fault_class: type[_Fault]) -> steps.Steps:
         if self._under_way:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
             run = yield from self._start(stack, [*self._options(), "--rounds=1", "--", experiment], block=True)
-            fault = kind(run)
-            if not (yield from run._await(lambda: fault._events("bitten"))):
+            if not (yield from run.wait_in_steps(lambda: _fault_events(run, "bitten"))):
                 yield from self._finish(run)
                 raise AssertionError("no fault was injected, so the block was not run")
-            fault.victims = list(fault._events("bitten")[0]["victims"])
-            error = yield fault
-            expired = fault._events("reverted") or run.process.poll() is not None
-            fault._result = yield from self._finish(run)  # the data is checked, whatever the block found
+            results: list[Result] = []
+            error = yield fault_class(run, list(_fault_events(run, "bitten")[0]["victims"]), results)
+            expired = _fault_events(run, "reverted") or run.process.poll() is not None
+            results.append((yield from self._finish(run)))  # the data is checked, whatever the block found
             if expired and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
@@ -149,34 +169,34 @@ class Chaos:
         with ExitStack() as stack:
             arguments = [*self._options(), "--rounds=1", "--", EXPERIMENT]
             run = yield from self._start(stack, arguments, block=False, watched=True)
-            if not (yield from run._await((run.folder / READY).exists)):
+            if not (yield from run.wait_in_steps((run.folder / READY).exists)):
                 yield from self._finish(run)
                 raise AssertionError("the round did not begin, so the block was not run")
-            maintenance = Maintenance(run.folder)
-            maintenance._send(begins="the test's block")
-            error = yield maintenance
-            maintenance._send(ends="" if error is None else f"raised {type(error).__name__}")
-            maintenance._result = yield from self._finish(run)
+            results: list[Result] = []
+            send(run.folder, begins="the test's block")
+            error = yield Maintenance(run.folder, results)
+            send(run.folder, ends="" if error is None else f"raised {type(error).__name__}")
+            results.append((yield from self._finish(run)))
             if error is None:
-                maintenance._result.keeps("maintenance-succeeds")  # the block may have outlasted the watch
+                results[0].keeps("maintenance-succeeds")  # the block may have outlasted the watch
 
     def _start(
         self, stack: ExitStack, arguments: list[str], block: bool, watched: bool = False
     ) -> Generator[None, None, command.Command]:
         """Start a command of the engine in its turn. It ends with the stack at the latest."""
-        if not command._program():
-            self._refuse(f"chaosblink is not installed: {command._INSTALL}; {_LEAVE_OUT}")
-        if not self._busy.acquire(blocking=False):
+        if not command.engine_command():
+            self._refuse(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_LEAVE_OUT}")
+        if not self._calls.busy.acquire(blocking=False):
             raise AssertionError("faults cannot overlap: call `chaos` again after the `with` block")
-        stack.callback(self._busy.release)
-        lock = stack.enter_context((yield from command._await_turn(self._shared)))
+        stack.callback(self._calls.busy.release)
+        lock = stack.enter_context((yield from command.await_turn(self._shared)))
         directory = self._config.invocation_params.dir
         try:
             return stack.enter_context(
                 command.started(self._shared, arguments, directory, self._show, block, watched=watched, held=lock)
             )
         except FileNotFoundError:  # an upgrade has removed the Python of pipx's environment
-            self._refuse(f"{command._program()[0]} cannot be started: {command._INSTALL}")
+            self._refuse(f"{command.engine_command()[0]} cannot be started: {command.HOW_TO_INSTALL}")
 
     def _options(self) -> list[str]:
         """Return pytest's options and settings as options of `chaosblink run`."""
@@ -197,20 +217,20 @@ class Chaos:
     def _finish(self, run: command.Command) -> Generator[None, None, Result]:
         """Let the fault end, and wait for the run's result."""
         (run.folder / _RELEASED).touch()
-        yield from run._await()
-        if content := command._result(run.folder):
+        yield from run.wait_in_steps()
+        if content := command.result_of(run.folder):
             folder = Path(content["folder"])
-            report = conclusion.place(self._shared, folder, content["platform_id"]) / "index.html"
+            report = conclusion.report_folder(self._shared, folder, content["platform_id"]) / "index.html"
             return self._noted(Result(folder, report, content=content))
-        if mismatch := command._mismatch(run.folder):
+        if mismatch := command.version_mismatch(run.folder):
             self._refuse(mismatch)
-        said = command.output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
+        message = command.output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
         for words, ours in _IN_PYTEST.items():
-            said = said.replace(words, ours)
+            message = message.replace(words, ours)
         if run.process.returncode == conclusion.BAD_INPUT:
             has_file = any(word.startswith("--platform") for word in self._options())
-            self._refuse(said if has_file else f"{said}; {_LEAVE_OUT}")
-        raise pytest.fail.Exception(said, pytrace=False)
+            self._refuse(message if has_file else f"{message}; {_LEAVE_OUT}")
+        raise pytest.fail.Exception(message, pytrace=False)
 
     def _refuse(self, why: str) -> NoReturn:
         """Fail the test, and give the session exit code 2. xdist would report `pytest.exit` as a crashed worker."""
@@ -219,8 +239,9 @@ class Chaos:
         raise pytest.fail.Exception(why, pytrace=False) from None
 
     def _noted(self, result: Result) -> Result:
-        self._of_this_test.append(result)
-        result._check_fault()
+        """Remember a result for the test's report, and end the test if its fault was not injected."""
+        self._calls.results.append(result)
+        result.check_fault()
         return result
 
     def _show(self, line: str) -> None:
@@ -231,14 +252,14 @@ class Chaos:
             with capture.global_and_fixture_disabled() if capture else nullcontext():
                 terminal.write_line(f"  {line}")
 
-    def _annotate(self, item: pytest.Item, report: pytest.TestReport) -> None:
+    def annotate(self, item: pytest.Item, report: pytest.TestReport) -> None:
         """Add the results that a test has made, or got as fixtures, to its report."""
         given = [each for each in (getattr(item, "funcargs", None) or {}).values() if isinstance(each, Result)]
-        results = list(dict.fromkeys([*self._of_this_test, *given]))
-        about = {name for each in results for name in each._experiments}
+        results = list(dict.fromkeys([*self._calls.results, *given]))
+        about = {name for each in results for name in each.experiments}
         vars(report)["chaos_experiment"] = about.pop() if len(about) == 1 else ""
         vars(report)["chaos_folders"] = [str(each.report.parent) for each in results]
         if report.failed:
             report.sections += [("chaosblink", str(each)) for each in results]
         if report.when == "teardown":
-            self._of_this_test.clear()
+            self._calls.results.clear()

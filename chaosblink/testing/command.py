@@ -1,6 +1,8 @@
-"""Runs `chaosblink run` for a test, one at a time.
+"""Starts `chaosblink run` as a child process for a test, and makes the tests of a session take turns.
 
 A run has its own process, because it changes the environment and the signal handlers, and must outlive a killed pytest.
+`shared` is the temporary folder of a pytest session. It holds the lock, and a folder for each command with its output
+and its JSON result. Functions that return a generator wait in the manner of `steps`.
 """
 
 from __future__ import annotations
@@ -22,13 +24,14 @@ from . import steps
 OUTPUT, REFUSED = "output.log", "refused"
 """What a command printed, in its folder, and the sign in the session's folder that one could not start."""
 _RESULT, _FORMAT = "result.json", 1
-_INSTALL = (
+"""The file that `run --result` writes, and the format of it that we can read."""
+HOW_TO_INSTALL = (
     "in a checkout of BlinkChaos, run `pipx install --force ./chaosblink` or `uv tool install --reinstall ./chaosblink`"
 )
 
 
 @cache
-def _program() -> list[str]:
+def engine_command() -> list[str]:
     """Return the command of the engine that holds this file, or else of an installed one; empty without any."""
     if __name__.startswith("chaosblink."):
         return [sys.executable, "-P", "-u", "-m", "chaosblink"]
@@ -37,11 +40,12 @@ def _program() -> list[str]:
         *map(os.environ.get, ("PATH", "PIPX_BIN_DIR", "UV_TOOL_BIN_DIR")),
         os.path.expandvars("$HOME/.local/bin"),
     ]
-    found = shutil.which("chaosblink", path=os.pathsep.join(filter(None, folders)))
-    return [str(Path(found).absolute())] if found else []
+    program = shutil.which("chaosblink", path=os.pathsep.join(filter(None, folders)))
+    return [str(Path(program).absolute())] if program else []
 
 
-def _environment() -> dict[str, str]:
+def environment() -> dict[str, str]:
+    """Return the environment for the engine, whose output must be plain text."""
     return os.environ | {"NO_COLOR": "1", "TTY_COMPATIBLE": "0"}
 
 
@@ -56,7 +60,7 @@ def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
         yield lock
 
 
-def _await_turn(shared: Path) -> Generator[None, None, IO[str]]:
+def await_turn(shared: Path) -> Generator[None, None, IO[str]]:
     """Wait as `turn` does, but in steps. The turn ends when the returned file is closed."""
     import fcntl
 
@@ -82,22 +86,22 @@ def output(folder: Path) -> str:
 
 def recorded(folder: Path) -> Path | None:
     """Return the run folder that a command has written, if it got that far."""
-    return Path(result["folder"]) if (result := _result(folder)) else None
+    return Path(result["folder"]) if (result := result_of(folder)) else None
 
 
-def _result(folder: Path) -> dict[str, Any] | None:
+def result_of(folder: Path) -> dict[str, Any] | None:
     """Return a command's JSON result, if it has written one in the format that we know."""
     content = json.loads((folder / _RESULT).read_bytes()) if (folder / _RESULT).exists() else {}
     return content if content.get("format") == _FORMAT else None
 
 
-def _mismatch(folder: Path) -> str:
+def version_mismatch(folder: Path) -> str:
     """Return what to install if a command has no result because of the engine's version."""
     if (folder / _RESULT).exists():
         step = "in its checkout, run `pip install --upgrade ./pytest-chaosblink`"
-        return f"pytest-chaosblink is too old for {_program()[0]}: {step}"
+        return f"pytest-chaosblink is too old for {engine_command()[0]}: {step}"
     if re.search(r"No such option\W+--result\b", output(folder)):
-        return f"{_program()[0]} is too old, version 0.4.0 is needed: {_INSTALL}"
+        return f"{engine_command()[0]} is too old, version 0.4.0 is needed: {HOW_TO_INSTALL}"
     return ""
 
 
@@ -109,9 +113,10 @@ class Command:
 
     def wait(self, condition: Callable[[], object] = bool) -> bool:
         """Wait for a condition or the run's end, and return whether the run goes on. A run has its own deadlines."""
-        return steps.run(self._await(condition))
+        return steps.run(self.wait_in_steps(condition))
 
-    def _await(self, condition: Callable[[], object] = bool) -> Generator[None, None, bool]:
+    def wait_in_steps(self, condition: Callable[[], object] = bool) -> Generator[None, None, bool]:
+        """Wait as `wait` does, but yield instead of sleeping."""
         while self.process.poll() is None and not condition():
             self._show_new_lines()
             yield
@@ -137,18 +142,19 @@ def started(
 ) -> Iterator[Command]:
     """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault.
 
-    `held` is the lock of a caller that has already waited for its turn. With `watched`, the run watches a block.
+    With `block`, the run holds its fault until the test's `with` block ends. With `watched`, it injects no fault and
+    watches that block. `held` is the lock of a caller that has already waited for its turn.
     """
     with nullcontext(held) if held else turn(shared) as lock:
         folder = shared / f"command-{len(folders(shared)):05d}"
         folder.mkdir()
-        ours = {"CHAOSBLINK_PYTEST": str(os.getpid())} | ({"CHAOSBLINK_BLOCK": str(folder)} if block else {})
-        ours |= {"CHAOSBLINK_MAILBOX": str(folder)} if watched else {}
+        variables = {"CHAOSBLINK_PYTEST": str(os.getpid())} | ({"CHAOSBLINK_BLOCK": str(folder)} if block else {})
+        variables |= {"CHAOSBLINK_MAILBOX": str(folder)} if watched else {}
         with (folder / OUTPUT).open("wb") as log:
             process = subprocess.Popen(
-                [*_program(), "run", f"--result={folder / _RESULT}", *arguments],
+                [*engine_command(), "run", f"--result={folder / _RESULT}", *arguments],
                 cwd=directory,
-                env=_environment() | ours,
+                env=environment() | variables,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

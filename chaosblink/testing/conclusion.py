@@ -1,4 +1,8 @@
-"""Ends a pytest session: has the engine join its runs and its tests' results, and decides the exit code."""
+"""Ends a pytest session: has the engine join its runs and its tests' results, and decides the exit code.
+
+Each use of the fixture has left a run's folder. The runs on one kind of platform become one report. `shared` is the
+session's temporary folder (see `command`).
+"""
 
 from __future__ import annotations
 
@@ -16,11 +20,12 @@ import pytest
 from . import command
 
 BAD_INPUT = 2
+"""The exit code if no run was possible."""
 NOT_CHOSEN = "is not part of this run"
 """Ends the reason for a skip that gets no verdict."""
 
 
-def place(shared: Path, run: Path, platform: str = "") -> Path:
+def report_folder(shared: Path, run: Path, platform: str = "") -> Path:
     """Return the session's run folder for a kind of platform; it is named after the first run that asks."""
     link = shared / f"run{platform}"
     if not link.is_symlink():
@@ -38,11 +43,11 @@ def conclude(
     runs: dict[Path, list[Path]] = {}
     with command.turn(shared):
         commands = command.folders(shared)
-        results = [result for each in commands if (result := command._result(each))]
+        results = [result for each in commands if (result := command.result_of(each))]
         refused = (shared / command.REFUSED).exists()
         for result in results:
             run = Path(result["folder"])
-            runs.setdefault(place(shared, run, result["platform_id"]), []).append(run)
+            runs.setdefault(report_folder(shared, run, result["platform_id"]), []).append(run)
         shutil.rmtree(shared)
     gaps = []
     if code and not any(report.failed for report in reports):
@@ -50,7 +55,7 @@ def conclude(
     if len(results) < len(commands) and not code:
         gaps.append("a run ended without a recording")
     unknown = [{"name": "pytest", "result": "unknown", "message": why, "failed": False} for why in gaps]
-    answers = [_joined(own, [*_tests(reports, folder), *unknown], folder) for folder, own in runs.items()]
+    answers = [_combine(own, [*_tests(reports, folder), *unknown], folder) for folder, own in runs.items()]
     for answer in answers:
         for name, message in answer["failures"].items():
             fail(name, message)
@@ -65,10 +70,10 @@ def record(folder: Path, reports: list[pytest.TestReport]) -> None:
     pytest_session.record(folder, list(_tests(reports)))
 
 
-def _joined(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
+def _combine(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
     """Return the engine's answer. The tests travel through a pipe, because their messages may hold secrets."""
-    words = [*command._program(), "combine", "--session", f"--into={folder}", *map(str, runs)]
-    done = subprocess.run(words, input=json.dumps(tests).encode(), capture_output=True, env=command._environment())
+    words = [*command.engine_command(), "combine", "--session", f"--into={folder}", *map(str, runs)]
+    done = subprocess.run(words, input=json.dumps(tests).encode(), capture_output=True, env=command.environment())
     if done.returncode == 0:
         return json.loads(done.stdout.splitlines()[-1])
     why = done.stderr.decode(errors="replace").strip() or f"chaosblink ended with exit code {done.returncode}"

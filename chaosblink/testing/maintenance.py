@@ -1,4 +1,7 @@
-"""A test's side of a watched maintenance; the other side is the engine's maintenance/mailbox.py."""
+"""Defines what a test gets from `with chaos.watch()`, in which it runs a maintenance of its own, such as an upgrade.
+
+The run that measures the clients meanwhile is another process. The engine's maintenance/mailbox.py reads our messages.
+"""
 
 from __future__ import annotations
 
@@ -9,26 +12,29 @@ from pathlib import Path
 from .result import Result
 
 EXPERIMENT, READY = "watched-maintenance", "ready"
+"""The experiment that watches, and the file with which its run says that the block may begin."""
 
 
 class Maintenance:
     """The test's own maintenance, which a round watches until the end of its `with` block."""
 
-    def __init__(self, mailbox: Path) -> None:
-        self._mailbox = mailbox
-        self._result: Result | None = None
+    def __init__(self, mailbox: Path, results: list[Result]) -> None:
+        """`results` gets the round's result once the block has ended."""
+        self._mailbox, self._results = mailbox, results
 
     def note(self, text: str) -> None:
         """Put a line on the report's timeline, such as the name of the next step."""
-        self._send(line=str(text).encode(errors="replace").decode())
+        send(self._mailbox, line=str(text).encode(errors="replace").decode())
 
     @property
     def result(self) -> Result:
         """What the round measured."""
-        if self._result is None:
+        if not self._results:
             raise AssertionError("the round is not over: read the result after the `with` block")
-        return self._result
+        return self._results[0]
 
-    def _send(self, **message: object) -> None:
-        with (self._mailbox / "messages.jsonl").open("a", encoding="utf-8") as file:
-            file.write(json.dumps({"at": time.monotonic_ns(), "wall": time.time_ns(), **message}) + "\n")
+
+def send(mailbox: Path, **message: object) -> None:
+    """Tell the run, through a file in its command's folder, that the block `begins`, logs a `line`, or `ends`."""
+    with (mailbox / "messages.jsonl").open("a", encoding="utf-8") as file:
+        file.write(json.dumps({"at": time.monotonic_ns(), "wall": time.time_ns(), **message}) + "\n")

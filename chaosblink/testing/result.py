@@ -55,7 +55,7 @@ class Result:
 
             content = result(folder, verdicts)
         self._content = content
-        self._experiments: list[str] = content["experiments"]
+        self.experiments: list[str] = content["experiments"]
         self._fails_untimed = content["strict"] and verdicts is None
         """Inside `chaosblink run`, such a test skips, and the run's outcome counts it as not timed."""
         self.report = report
@@ -110,7 +110,7 @@ class Result:
         return Leaders(*map(self._figure("leaders").get, Leaders._fields))
 
     def __repr__(self) -> str:
-        return f"<Result of {', '.join(self._experiments)}>"
+        return f"<Result of {', '.join(self.experiments)}>"
 
     def __str__(self) -> str:
         """Say where the seconds went, which promises were not kept, and how to see more."""
@@ -118,7 +118,7 @@ class Result:
         lines = [self._content["explanation"], f"report: {self.report}", again and f"repeat it with: {again}"]
         return "\n".join(filter(None, lines))
 
-    def _check_fault(self) -> None:
+    def check_fault(self) -> None:
         """Skip the test if this platform cannot have the fault, and fail it if a round did not have it."""
         fault = self._content["fault"]
         if fault["state"] == "not run":
