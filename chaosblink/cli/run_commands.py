@@ -7,7 +7,7 @@ import re
 import shutil
 import sys
 from collections.abc import Callable
-from dataclasses import fields
+from dataclasses import Field, fields
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -43,34 +43,40 @@ _NOT_WITH_A_GATE = {
     "only_round": "--round",
     "slow_machine": "--slow-machine",
 }
+"""The settings that contradict --gate, and their flags."""
 
 
 def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options for all settings of a run."""
-    for choice in reversed(fields(Options)):
-        least = choice.metadata["least"]
-        kind: dict[str, Any] = {
-            "type": click.IntRange(least) if least else int,
-            "metavar": "N",
-            "show_default": choice.default is not None,
-        }
-        if isinstance(choice.default, bool):
-            kind = {"is_flag": True}
-        elif choice.name == "storm":
-            kind = {"type": Duration(whole=True)}
-        elif choice.name == "load":
-            kind = {"metavar": "RATE"}
-        elif choice.name == "known":
-            kind = {"metavar": "FILE"}
-        elif choice.name == "baseline_rates":
-            kind = {"hidden": True}
-        elif choice.name == "experiments":
-            kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
-        elif isinstance(choice.default, tuple):
-            kind = {"multiple": True, "metavar": "FILE" if choice.name == "var_files" else "NAME=VALUE"}
-        text = choice.metadata["help"]
-        command = click.option(choice.metadata["flag"], choice.name, default=choice.default, help=text, **kind)(command)
+    """Add a command-line option for each field of `Options`, whose metadata has its flag and its help."""
+    for setting in reversed(fields(Options)):
+        flag, text = setting.metadata["flag"], setting.metadata["help"]
+        add = click.option(flag, setting.name, default=setting.default, help=text, **_click_arguments(setting))
+        command = add(command)
     return command
+
+
+def _click_arguments(setting: Field[Any]) -> dict[str, Any]:
+    """Return how click parses and shows a setting. It is a whole number unless its name or default says otherwise."""
+    by_name: dict[str, dict[str, Any]] = {
+        "storm": {"type": Duration(whole=True)},
+        "load": {"metavar": "RATE"},
+        "known": {"metavar": "FILE"},
+        "baseline_rates": {"hidden": True},
+        "experiments": {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments},
+        "var_files": {"multiple": True, "metavar": "FILE"},
+    }
+    if setting.name in by_name:
+        return by_name[setting.name]
+    if isinstance(setting.default, bool):
+        return {"is_flag": True}
+    if isinstance(setting.default, tuple):
+        return {"multiple": True, "metavar": "NAME=VALUE"}
+    least = setting.metadata["least"]
+    return {
+        "type": click.IntRange(least) if least else int,
+        "metavar": "N",
+        "show_default": setting.default is not None,
+    }
 
 
 @click.command(cls=BySubject)
@@ -298,6 +304,7 @@ def combine(
 
 
 def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Path:
+    """Create the folder for a combined run, which must not be inside one of its shards."""
     from chaosblink.runs import run_folder
 
     place = into or run_folder.parent()

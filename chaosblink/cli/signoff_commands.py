@@ -129,7 +129,7 @@ def sign(
     waivers = [signature.Waiver(promise, until.date(), reason) for promise, until, reason in waive]
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
-    is_night = signature._is_night(run)
+    is_night = signature.is_night(run)
     decision = (night.sign if is_night else signing.sign)(run, decision, key)
     if not is_night and (compared := summary.read(run).comparison):
         _print(compared)
@@ -270,7 +270,7 @@ def _verified(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     from chaosblink.recording.snapshot import FIGURES
     from chaosblink.signoff import signature
 
-    if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
+    if not (signature.is_signed(run) or signature.is_night(run) or (run / FIGURES).exists()):
         check_folder(run)
     try:
         return signature.checked(run, signers)

@@ -1,4 +1,9 @@
-"""Decides which rounds are repeated, and which attempts at a round count for a promise. A failure always counts."""
+"""Decides which rounds are repeated, and which attempts at a round count for a promise. A failure always counts.
+
+An attempt is a planned round or one of its repeats. It has a blind spot for a promise if our own clients were late,
+or their recording is incomplete, so that a breach could have gone unseen. It is untimed if a time was late while the
+machine was slow.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ class Cause(StrEnum):
 
 def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = False) -> dict[int, Cause]:
     """Return the planned rounds that need another attempt, each with the first cause that applies."""
-    found = {}
+    repeats = {}
     for number, attempts in _by_round(checked).items():
         causes = {
             Cause.UNTIMED: not (strict or slow_machine) and _is_left_untimed(attempts),
@@ -31,8 +36,8 @@ def due(checked: Sequence[Checked], strict: bool = False, slow_machine: bool = F
             Cause.LATE_CLIENTS: not slow_machine and _has_blind_spot(attempts),
         }
         if cause := next((cause for cause, applies in causes.items() if applies), None):
-            found[number] = cause
-    return found
+            repeats[number] = cause
+    return repeats
 
 
 def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
@@ -41,18 +46,18 @@ def counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Ro
     If our clients could have missed a breach, another attempt counts instead. If no attempt at a round counts, the
     last one is at best not timed. A timed attempt takes the place of one that the machine left untimed.
     """
-    judged, not_counted, by_round = [], {}, _by_round(checked)
+    findings, not_counted, by_round = [], {}, _by_round(checked)
     for each in checked:
         recorded, finding = each.outline, each.findings[promise.id]
-        attempts, blind = by_round[recorded.repeats or recorded.number], each.blind_spots.get(promise.id)
-        if blind and each is attempts[-1] and all(promise.id in one.blind_spots for one in attempts):
-            untimed = Finding("not timed", finding.measured, blind)
-            judged.append((recorded, untimed if finding.verdict == "pass" else finding))
-        elif why := blind or _why_replaced(each, attempts, promise):
+        attempts, blind_spot = by_round[recorded.repeats or recorded.number], each.blind_spots.get(promise.id)
+        if blind_spot and each is attempts[-1] and all(promise.id in one.blind_spots for one in attempts):
+            untimed = Finding("not timed", finding.measured, blind_spot)
+            findings.append((recorded, untimed if finding.verdict == "pass" else finding))
+        elif why := blind_spot or _why_replaced(each, attempts, promise):
             not_counted[str(recorded.number)] = why
         else:
-            judged.append((recorded, finding))
-    return judged, not_counted
+            findings.append((recorded, finding))
+    return findings, not_counted
 
 
 def left_out(verdicts: Sequence[Verdict], rounds: Sequence[Round]) -> set[int]:
@@ -67,10 +72,11 @@ def left_out(verdicts: Sequence[Verdict], rounds: Sequence[Round]) -> set[int]:
 
 
 def _by_round(checked: Sequence[Checked]) -> dict[int, list[Checked]]:
-    found: dict[int, list[Checked]] = {}
+    """Group the attempts by the number of their planned round."""
+    grouped: dict[int, list[Checked]] = {}
     for each in checked:
-        found.setdefault(each.outline.repeats or each.outline.number, []).append(each)
-    return found
+        grouped.setdefault(each.outline.repeats or each.outline.number, []).append(each)
+    return grouped
 
 
 def _has_blind_spot(attempts: Sequence[Checked]) -> bool:
@@ -107,4 +113,5 @@ def _replacements(attempts: Sequence[Checked], promise: str) -> list[Checked]:
 
 
 def _with_verdict(attempt: Checked, verdict: str) -> list[str]:
+    """Return the ids of the promises on which an attempt got this verdict."""
     return [promise for promise, finding in attempt.findings.items() if finding.verdict == verdict]

@@ -1,4 +1,8 @@
-"""Says, from the rules' results, what happens if a store's leader dies (docs/guides/conformance.md)."""
+"""Predicts from the results of the conformance rules what happens if a store's leader dies.
+
+Each rule is about one `Step` of a failover. A rule `blocks` if its finding stops that step, and is vital if no server
+takes writes again without that step (docs/guides/conformance.md).
+"""
 
 from __future__ import annotations
 
@@ -34,6 +38,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     dies = f"If {' or '.join(leaders) or 'the leader of ' + store} dies"
     unknown = f"{dies}, it is not known whether a server takes over."
     blocking = sorted((each for each in results if each.blocks), key=lambda each: each.step or 0)
+    # 1. A step before the successor's first commit fails.
     if blocking and (blocking[0].step or 0) < Step.COMMIT:
         return Forecast(store, FAILS, f"{dies}, no server is sure to take over.")
     vital = [each for each in results if each.is_vital]
@@ -42,6 +47,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     successors = tuple(one for each in results for one in each.successors)
     if any(each.question == LOSS and each.status != PASS for each in results):
         successors = tuple(replace(one, lossless=False) for one in successors)
+    # 2. The rules name no successor for certain. A stuck successor is one that cannot commit.
     is_stuck = any(each.is_vital for each in blocking)
     if is_stuck and (unanswered or not successors):
         return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
@@ -51,6 +57,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     if doubts := _assumed([each for each in results if each.status == FAIL and not each.step]):
         why = f"That depends on whether {' and '.join(doubts)}."
         return Forecast(store, FAILS if is_stuck else UNKNOWN, f"{unknown} {why}")
+    # 3. The successors are known.
     answer = " ".join(_sentence(one, blocking[0].effect if blocking else "") for one in successors)
     if assumed := _assumed([each for each in results if not each.blocks]):
         answer += f" This assumes that {', and that '.join(assumed)}."
@@ -59,9 +66,11 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
 
 
 def _assumed(results: list[RuleResult]) -> list[str]:
+    """Return the conditions that these rules could not check."""
     return list(dict.fromkeys(what for each in results for what in each.assumed))
 
 
-def _sentence(successor: Successor, but: str) -> str:
+def _sentence(successor: Successor, obstacle: str) -> str:
     loss = " and loses nothing" if successor.lossless else " and may lose writes"
-    return f"If {successor.leader} dies, {' or '.join(successor.names)} takes over{', but ' + but if but else loss}."
+    ending = f", but {obstacle}" if obstacle else loss
+    return f"If {successor.leader} dies, {' or '.join(successor.names)} takes over{ending}."

@@ -1,6 +1,8 @@
-"""Measures a failure as a time, for promises whose own figure makes a poor ceiling.
+"""Measures a failure as a time, so that a known failure can have a ceiling even if its promise counts something.
 
-The number of lost writes grows with the load, and the number of slow clients does not say how slow they are.
+The number of lost writes grows with the load, and the number of slow clients does not say how slow they are. So a
+loss is measured by how far from the fault it reaches, and slow service by its latency. `may_lose` is the setting of
+a platform file that accepts such a loss.
 """
 
 from __future__ import annotations
@@ -14,17 +16,17 @@ from chaosblink.judgement.checkers.readiness import vanished
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.promises import Promise
-from chaosblink.recording.files import read_object
+from chaosblink.recording.files import EXPERIMENT, read_object
 from chaosblink.recording.verdicts import Harm
 
 SPOILT_BY_LOSS = (transfers.check, transfers.reads_in_order)
 """The checkers that object whenever writes are lost. With `may_lose`, their promises are not made."""
 
 
-def measure(recorded: Round, promise: Promise, found: Finding) -> Harm | None:
+def measure(recorded: Round, promise: Promise, finding: Finding) -> Harm | None:
     """Return the harm of a finding; None if there is none, or if the finding's own figure measures it."""
     judge = checker(promise.checker)
-    if found.verdict not in ("fail", "not timed") or recorded.t0 is None:
+    if finding.verdict not in ("fail", "not timed") or recorded.t0 is None:
         return None
     if judge in (durability.check, durability.bounded_loss):
         return _loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
@@ -49,6 +51,7 @@ def worst(harms: Sequence[Harm | None]) -> Harm | None:
 
 
 def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
+    """Return how far from the fault the writes to these stores were lost."""
     damaged = [copy for copy in durability.copies_of(recorded, recorded.stores(stores)) if copy.lost]
     if any(durability.is_total_loss(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
         return Harm(total_loss=True)
@@ -56,7 +59,7 @@ def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
     if not damaged or around.verdict != "pass":
         return Harm()
     # After a default kill, `may_lose` accepts only what was acknowledged before it.
-    is_default = "default" in read_object(recorded.folder / "experiment.json", {}).get("tags", ())
+    is_default = "default" in read_object(recorded.folder / EXPERIMENT, {}).get("tags", ())
     fits = (
         not is_default
         or stores != "under-fault"

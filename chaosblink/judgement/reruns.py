@@ -1,4 +1,4 @@
-"""Decides which failed experiments run again, and which late times do not count."""
+"""Decides which failed experiments `run --confirm` runs a second time, and which failures are final at once."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from chaosblink.judgement.checkers import checker, readiness
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.recording.recorded_run import is_strict
-from chaosblink.recording.verdicts import TESTS, Measured
+from chaosblink.recording.verdicts import FAIL, NOT_TIMED, TESTS, UNKNOWN, Measured, Verdict
 
 AGAIN = "-again"
 """The suffix of the folder for the second run that `--confirm` starts."""
@@ -28,39 +28,37 @@ def to_repeat(
     judged. In a strict run, and in one that is `compared` with a named baseline, a time that is late or not
     timed is final too.
     """
-    checkers = _checkers(run)
-    judged = [each for each in read_verdicts(run) if each.key not in known]
-    timed = [each.verdict for each in judged if _timing(checkers.get(each.promise))]
-    if (compared or is_strict(run)) and {"fail", "not timed"} & {*timed}:
+    promised = promises.of_run(run)
+    checkers = {promise.id: promise.checker for promise in promised}
+    verdicts = [each for each in read_verdicts(run) if each.key not in known]
+    has_late_time = any(each.verdict in (FAIL, NOT_TIMED) and _timing(checkers.get(each.promise)) for each in verdicts)
+    if has_late_time and (compared or is_strict(run)):
         return ()
-    left = [
-        each
-        for each in judged
-        if each.verdict in ("fail", "unknown") and each.component != TESTS
-        if not (slow_machine and is_late(each.verdict, each.measured, checkers.get(each.promise)))
-    ]
-    final = [
-        verdict
-        for verdict in left
-        if verdict.promise != unbegun.EVERY_ROUND
-        if verdict.promise not in checkers or (verdict.verdict == "fail" and _is_final(checkers[verdict.promise]))
-    ]
-    crashes = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
-    again = [name for verdict in left for name in (verdict.experiment, crashes.get(verdict.promise)) if name]
-    return () if final else tuple(dict.fromkeys(again))
+    failures = [each for each in verdicts if each.verdict in (FAIL, UNKNOWN) and each.component != TESTS]
+    if slow_machine:
+        failures = [each for each in failures if not is_late(each.verdict, each.measured, checkers.get(each.promise))]
+    if not all(_may_be_repeated(each, checkers.get(each.promise)) for each in failures):
+        return ()
+    compared_with = {promise.id: promise.arguments.get("crash") for promise in promised}
+    experiments = [name for each in failures for name in (each.experiment, compared_with.get(each.promise)) if name]
+    return tuple(dict.fromkeys(experiments))
+
+
+def _may_be_repeated(failure: Verdict, checked_by: str | None) -> bool:
+    if failure.promise == unbegun.EVERY_ROUND:
+        return True
+    if checked_by is None:  # it is about a conformance test, or about the run itself
+        return False
+    return failure.verdict != FAIL or not _is_final(checked_by)
 
 
 def _is_final(name: str) -> bool:
-    """Return whether a failure gets no second run. That run would take a broken rule for an old warning."""
+    """Return whether a checker's failure is final. A second run would find a broken rule broken before its fault."""
     return about_data(name) or name == readiness.CHECKER
 
 
 def _timing(name: str | None) -> bool:
     return name is not None and checker(name).TIMING
-
-
-def _checkers(run: Path) -> dict[str, str]:
-    return {promise.id: promise.checker for promise in promises.of_run(run)}
 
 
 def is_late(verdict: str, measured: Measured, checked_by: str | None) -> bool:

@@ -66,13 +66,13 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
 
     Pass `recorded` if `read_run` has already read the folder.
     """
-    known = promise_file.of_run(run) if promises is None else promises
+    promised = promise_file.of_run(run) if promises is None else promises
     recorded = recorded or read_run(run)
     unplanned = recorded.problems.get(PLAN)
     verdicts = [_unjudged("", "plan", f"{unplanned}: planned rounds may be missing")] if unplanned else []
     verdicts += _lost_evidence(recorded)
     for experiment in recorded.experiments:
-        verdicts += judge_experiment(recorded, experiment, known)
+        verdicts += judge_experiment(recorded, experiment, promised)
     verdicts += [*_conformance(run), *(_of_test(test, verdicts) for test in own_tests.read(run))]
     if why := recorded.plan.get("stopped"):
         sentence = "This machine can carry the platform"
@@ -116,10 +116,10 @@ def _conformance(run: Path) -> list[Verdict]:
     if not path.exists():
         return []
     try:
-        found = stored_verdicts.read(path)
+        verdicts = stored_verdicts.read(path)
     except (ValueError, TypeError) as error:
         return [_unjudged(SUITES, SUITES, f"{CONFORMANCE} cannot be read: {error}")]
-    return found or [_unjudged(SUITES, SUITES, f"{CONFORMANCE} holds no verdict")]
+    return verdicts or [_unjudged(SUITES, SUITES, f"{CONFORMANCE} holds no verdict")]
 
 
 def check_rounds(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Checked]:
@@ -145,11 +145,11 @@ def judge_experiment(
     begun = [each for each in checked if str(each.outline.number) not in left_out]
     if not any(each.outline.settings.get(LOCUST_RATE) for each in checked):  # its users waited for each answer
         applicable = [promise for promise in applicable if ARRIVALS not in checker(promise.checker).NEEDS]
-    judged = [_verdict(run, experiment, promise, begun) for promise in applicable]
+    verdicts = [_verdict(run, experiment, promise, begun) for promise in applicable]
     if left_out:
         why = f"only {len(begun)} of {len(checked)} rounds were run: {next(iter(left_out.values()))}"
-        judged.append(Verdict.without_figures(experiment.name, unbegun.EVERY_ROUND, unbegun.SENTENCE, UNKNOWN, why))
-    return judged
+        verdicts.append(Verdict.without_figures(experiment.name, unbegun.EVERY_ROUND, unbegun.SENTENCE, UNKNOWN, why))
+    return verdicts
 
 
 def _promises_for(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
@@ -260,10 +260,10 @@ def keeps(
     For a verdict `not run` or `not timed`, call `not_run` (say, `pytest.skip`) with the reason; without it, these are
     errors too.
     """
-    found = [each for each in verdicts if each.promise == promise and each.experiment == experiment]
-    if not found:
+    matching = [each for each in verdicts if each.promise == promise and each.experiment == experiment]
+    if not matching:
         raise AssertionError(f"{experiment}: no verdict on the promise {promise}, so it is not kept")
-    for verdict in found:
+    for verdict in matching:
         if verdict.verdict in ("not run", "not timed") and not_run is not None:
             not_run(verdict.why)
         elif verdict.verdict != "pass":
@@ -286,19 +286,19 @@ def paragraph(verdict: Verdict) -> str:
 
 def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[Checked]) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
-    judged, not_counted = attempts.counted(checked, promise)
-    word: Judgement = min((finding.verdict for _, finding in judged), key=WORST_FIRST.index, default="unknown")
-    deciding = [each for each in judged if each[1].verdict == word]
+    findings, not_counted = attempts.counted(checked, promise)
+    word: Judgement = min((finding.verdict for _, finding in findings), key=WORST_FIRST.index, default="unknown")
+    deciding = [each for each in findings if each[1].verdict == word]
     if word == "pass" and not (deciding := [each for each in deciding if _hits_its_set(each[0], promise)]):
         why = f"it is about set {promise.needs_set}, which no round hit: run more rounds, or leave out --seed"
-        word, deciding = "not run", [(judged[0][0], Finding("not run", None, why))]
+        word, deciding = "not run", [(findings[0][0], Finding("not run", None, why))]
     worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
     quoted = worst if word == "pass" else deciding
     reasons = [f"round {recorded.number}: {finding.why}" for recorded, finding in quoted]
     not_run = experiment.not_run or (worst[0][1].why if word == "not run" else "")
-    configured = _configured([recorded for recorded, _ in judged], promise)
-    component = next((recorded.component for recorded, _ in judged if recorded.component), "unknown")
-    evidence = [one.folder / name for one, _ in judged for name in (ROUND, *checker(promise.checker).NEEDS)]
+    configured = _configured([recorded for recorded, _ in findings], promise)
+    component = next((recorded.component for recorded, _ in findings if recorded.component), "unknown")
+    evidence = [one.folder / name for one, _ in findings for name in (ROUND, *checker(promise.checker).NEEDS)]
     worst_harm = harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
@@ -308,7 +308,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         bound=configured if promise.bound is None else promise.bound,
         configured_bound=configured,
         unit=promise.unit,
-        measured=_measured([finding for _, finding in judged], worst_harm),
+        measured=_measured([finding for _, finding in findings], worst_harm),
         verdict="not run" if not_run else word,
         why=not_run or "; ".join(reasons) or "the run holds no round of this experiment",
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],
@@ -343,8 +343,8 @@ def _configured(rounds: Sequence[Round], promise: Promise) -> float | None:
     """Return the largest configured bound, for promises about the outage of the component under fault."""
     if not checker(promise.checker).has_formula:
         return None
-    applicable = [recorded for recorded in rounds if promise.component in ("{component}", recorded.component)]
-    return max((ms for recorded in applicable if (ms := configured_ms(recorded)) is not None), default=None)
+    about_component = [recorded for recorded in rounds if promise.component in ("{component}", recorded.component)]
+    return max((ms for recorded in about_component if (ms := configured_ms(recorded)) is not None), default=None)
 
 
 def _unjudged(experiment: str, promise: str, why: str) -> Verdict:

@@ -1,4 +1,8 @@
-"""Combines the folders of shards, which are runs of different experiments on like platforms, into one run folder."""
+"""Combines shards into one run folder, for `chaosblink combine`.
+
+A shard is a run of some of the experiments, such as one job of a CI pipeline. All shards must have tested the same
+thing by the same promises, and no two may have run the same experiment. Their own folders are not changed.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +14,17 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.verdicts import check_whole
-from chaosblink.recording import circumstances, inventory, own_tests, stored_promises
-from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PLAN, PROMISES, RUN, TIMELINE, VERDICTS
+from chaosblink.recording import circumstances, inventory, own_tests, plan_facts, run_facts, stored_promises
+from chaosblink.recording.files import ASKED_PROMISES, CONFORMANCE, LEFT_BEHIND, PLAN, PROMISES, TIMELINE, VERDICTS
+from chaosblink.recording.plan_facts import PlanFacts
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
-from chaosblink.recording.run_facts import SHARDS
+from chaosblink.recording.run_facts import SHARDS, RunFacts
 from chaosblink.recording.snapshot import GENERATED_VALUES, NO_VERSION, started
 from chaosblink.recording.verdicts import SUITES, concatenate, keys_in, merge_tests
 from chaosblink.recording.waivers import KnownFailure
@@ -60,12 +65,12 @@ def read_shards(folders: Sequence[Path]) -> list[Shard]:
 
 def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
     """Return the expected experiments that no shard has run, unless `--if-possible` or a slow machine explains that."""
-    known = {name for shard in shards for name in shard.ran}
+    accounted_for = {name for shard in shards for name in shard.ran}
     for run in (shard.run for shard in shards):
         if (run.facts.get("options") or {}).get("if_possible") or run.plan.get("stopped"):
-            known |= {each.name for each in run.experiments}
-    known |= {SUITES for shard in shards if shard.conformance}
-    return [name for name in dict.fromkeys(expected) if name not in known]
+            accounted_for |= {each.name for each in run.experiments}
+    accounted_for |= {SUITES for shard in shards if shard.conformance}
+    return [name for name in dict.fromkeys(expected) if name not in accounted_for]
 
 
 def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
@@ -76,16 +81,16 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     if SUITES in absent or any(shard.conformance for shard in shards):  # several may have run the same suites
         merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
     if left := [each for shard in shards for each in left_behind(shard.run)]:
-        _dump(folder / LEFT_BEHIND, left)
+        text_files.write_text(folder / LEFT_BEHIND, json.dumps(left, indent=1) + "\n")
     if (shards[0].run.folder / PROMISES).exists():
         promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         concatenate([shard.run.folder / VERDICTS for shard in shards], into=folder / VERDICTS)
     if source := stored_promises.asked_from(shards[0].run.folder):
         asked = _all_promises(shards, ASKED_PROMISES)
-        _dump(folder / ASKED_PROMISES, {"source": source, "promises": [*map(asdict, asked)]})
-    _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
-    _dump(folder / RUN, _facts(shards))
+        stored_promises.write_asked(folder, [*map(asdict, asked)], Path(source))
+    plan_facts.write(folder, _plan(shards, [name for name in absent if name != SUITES]))
+    run_facts.write(folder, cast(RunFacts, _facts(shards)))
     if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
         own_tests.replace_all(folder, tests)
     _join_circumstances(shards, folder)
@@ -107,6 +112,7 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
 
 
 def _narrowed(entry: KnownFailure, shard: Shard) -> KnownFailure:
+    """Return the entry for only those promises of this shard that it covers."""
     covered = tuple(filter(entry.covers, keys_in(shard.run.folder / VERDICTS)))
     return KnownFailure(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
 
@@ -117,6 +123,7 @@ def is_name(name: str) -> bool:
 
 
 def _read(folder: Path) -> Shard:
+    """Return a shard; PlatformError if its folder is incomplete or damaged."""
     check_folder(folder)
     run, step = read_run(folder), "run that shard again"
     if run.problems:
@@ -141,8 +148,8 @@ def check_alike(one: Run, other: Run) -> None:
     for name in first | second:
         both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (first, second)]
         if both[0] != both[1] and NO_VERSION not in both:
-            told = f"{both[0][:60]!r} and {both[1][:60]!r}"
-            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")
+            values = f"{both[0][:60]!r} and {both[1][:60]!r}"
+            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({values}): {step}")
     if not _agree(_promises(one), _promises(other)):
         raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({PROMISES}): {step}")
     if not _agree(_promises(one, ASKED_PROMISES), _promises(other, ASKED_PROMISES)):
@@ -152,8 +159,8 @@ def check_alike(one: Run, other: Run) -> None:
 
 def what_was_tested(run: Run) -> dict[str, str]:
     """Return the facts of run.json that must be the same in all shards, by their dotted names."""
-    found = pairs({key: run.facts.get(key) for key in ALIKE if key in run.facts})
-    return {name: value for name, value in found if name not in GENERATED}
+    facts = pairs({key: run.facts.get(key) for key in ALIKE if key in run.facts})
+    return {name: value for name, value in facts if name not in GENERATED}
 
 
 def _promises(run: Run, file: str = PROMISES) -> list[promises.Promise]:
@@ -178,14 +185,15 @@ def _named(own: list[promises.Promise]) -> set[str]:
 
 def _all_promises(shards: Sequence[Shard], file: str = PROMISES) -> list[promises.Promise]:
     """Return each promise once, with its experiments in all shards."""
-    found: dict[str, promises.Promise] = {}
+    by_id: dict[str, promises.Promise] = {}
     for promise in (each for shard in shards for each in _promises(shard.run, file)):
-        known = found.setdefault(promise.id, promise).experiments
-        known += [name for name in promise.experiments if name not in known]
-    return list(found.values())
+        experiments = by_id.setdefault(promise.id, promise).experiments
+        experiments += [name for name in promise.experiments if name not in experiments]
+    return list(by_id.values())
 
 
-def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
+def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> PlanFacts:
+    """Return one plan with all rounds. An absent experiment gets a planned round, which is then judged as missing."""
     rounds = [entry for shard in shards for entry in shard.run.plan["rounds"]]
     where = _platform_options(str(rounds[0].get("command", ""))) if rounds else []
     for name in absent:
@@ -193,8 +201,10 @@ def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
         rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
     ran = {*absent, *(name for shard in shards for name in shard.ran)}
     left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
-    stopped = next(({"stopped": why} for shard in shards if (why := shard.run.plan.get("stopped"))), {})
-    return {"seed": None, "rounds": rounds, "not_run": left_out, **stopped}
+    plan: PlanFacts = {"seed": None, "rounds": rounds, "not_run": left_out}
+    if stopped := [why for shard in shards if (why := shard.run.plan.get("stopped"))]:
+        plan["stopped"] = stopped[0]
+    return plan
 
 
 def _platform_options(command: str) -> list[str]:
@@ -213,8 +223,8 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
         if key in ALIKE or (key not in OWN and all(facts.get(key) == value for facts in every))
     }
     options = [facts.get("options") or {} for facts in every]
-    lenient = [told.get("slow_machine") for told, shard in zip(options, shards, strict=True) if shard.ran]
-    each = {
+    slow_machine = [own.get("slow_machine") for own, shard in zip(options, shards, strict=True) if shard.ran]
+    by_shard = {
         str(number): {"folder": shard.run.folder.resolve().name, "experiments": shard.ran}
         | {key: value for key, value in shard.run.facts.items() if key not in common}
         for number, shard in enumerate(shards, 1)
@@ -224,12 +234,12 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
         "seed": [facts.get("seed") for facts in every],
         "duration_s": round(sum(_seconds(shard.run) for shard in shards), 1),
         "options": _joined(options)
-        | ({"slow_machine": all(lenient)} if any(lenient) else {})
-        | {flag: any(told.get(flag) for told in options) for flag in ("strict", "weakened")},
+        | ({"slow_machine": all(slow_machine)} if any(slow_machine) else {})
+        | {flag: any(own.get(flag) for own in options) for flag in ("strict", "weakened")},
         "versions": _joined([facts.get("versions") or {} for facts in every], ignored=NO_VERSION),
         "machine": _joined([facts.get("machine") or {} for facts in every]),
         "warnings": list(dict.fromkeys(warning for shard in shards for warning in warnings(shard.run))),
-        SHARDS: each,
+        SHARDS: by_shard,
     }
 
 
@@ -237,18 +247,18 @@ def _joined(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, 
     """Return one table with the value on which all agree, or else a list of the different values."""
     joined = {}
     for key in dict.fromkeys(key for table in tables for key in table):
-        told = [table[key] for table in tables if table.get(key, ignored) != ignored] or [ignored]
-        items = [item for value in told for item in (value if isinstance(value, list) else [value])]
+        values = [table[key] for table in tables if table.get(key, ignored) != ignored] or [ignored]
+        items = [item for value in values for item in (value if isinstance(value, list) else [value])]
         different = [item for number, item in enumerate(items) if item not in items[:number]]
-        joined[key] = told[0] if all(value == told[0] for value in told) else different
+        joined[key] = values[0] if all(value == values[0] for value in values) else different
     return joined
 
 
 def _seconds(run: Run) -> float:
     """Return how long a shard took by its own clock, which cannot be compared with that of another shard."""
-    told, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
-    if isinstance(told, int | float):
-        return told
+    duration_s, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
+    if isinstance(duration_s, int | float):
+        return duration_s
     if not isinstance(began, int):
         return 0
     ended = began
@@ -268,7 +278,3 @@ def _copy(source: Path, copy: Path) -> None:
             _copy(entry, copy / entry.name)
         else:
             shutil.copyfile(entry, copy / entry.name, follow_symlinks=False)
-
-
-def _dump(file: Path, content: Any) -> None:
-    text_files.write_text(file, json.dumps(content, indent=1) + "\n")

@@ -1,4 +1,9 @@
-"""Joins the runs of a pytest session into one, even if a fixture has started new servers between them."""
+"""Joins the runs of a pytest session into one run with one report.
+
+Each use of the fixture `chaos` makes a run of its own. Unlike the shards that `combining` takes, these may repeat an
+experiment, and a fixture may have started new servers between them. So their rounds get new numbers, and their
+addresses are ignored.
+"""
 
 from __future__ import annotations
 
@@ -9,23 +14,31 @@ from collections import Counter
 from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple, cast
 
 from chaosblink.publish import combining
-from chaosblink.recording import inventory
-from chaosblink.recording.files import PLAN, RUN
+from chaosblink.recording import inventory, plan_facts, round_facts, run_facts
+from chaosblink.recording.plan_facts import PlanEntry
 from chaosblink.recording.recorded_run import Run
+from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.run_facts import SHARDS
 from chaosblink.signoff.signature import check_unsigned
-from chaosblink.system import text_files
 
 _SERVERS = ("containers", "machines", "processes")
+"""The keys of a platform file that list servers. Only their number must stay the same."""
 _ACCESS = (
     *("endpoint", "namespace", "port", "selector", "service", "url"),
     *("account", "ca", "dbname", "secret", "ssh", "ssh_config", "username"),
     *("after_start", "failover", "hand_over", "log", "pid_file", "ready", "start", "stop", "unit"),
 )
 """The keys of a platform file with addresses, names and paths, which change when a fixture starts new servers."""
+
+
+class _Series(NamedTuple):
+    """The numbered folders of an experiment that share a prefix, such as `round` or `interrupted`."""
+
+    experiment: str
+    prefix: str
 
 
 def platform_id(run: Run) -> str:
@@ -37,6 +50,8 @@ def platform_id(run: Run) -> str:
 
 
 def _without_addresses(run: Run) -> Run:
+    """Return the run without the names and addresses in its platform file, if it has one."""
+
     def general(value: Any, key: str = "") -> Any:
         if key in _SERVERS and isinstance(value, list | dict):
             return len(value)
@@ -57,9 +72,9 @@ def join(runs: list[Path], folder: Path) -> None:
     recorded = [combining.read_shards([run])[0].run for run in runs]
     for one, other in combinations(map(_without_addresses, recorded), 2):
         combining.check_alike(one, other)
-    taken: Counter[tuple[str, str]] = Counter()
+    highest: Counter[_Series] = Counter()
     for run in runs:
-        _renumber(run, taken)
+        _renumber(run, highest)
     folder.mkdir()
     try:
         combining.write([combining.read_shards([run])[0] for run in runs], [], folder)
@@ -73,30 +88,36 @@ def join(runs: list[Path], folder: Path) -> None:
 
 def _keep_addresses(runs: list[Run], folder: Path) -> None:
     """Note the values of each run whose servers were not those of the first."""
-    facts = text_files.read_json(folder / RUN)
+    facts = run_facts.read_as_stored(folder)
     for run, shard in zip(runs, facts[SHARDS].values(), strict=True):
         if run.facts.get("values") != facts.get("values"):
-            shard["values"] = run.facts.get("values")
-    text_files.write_text(folder / RUN, json.dumps(facts, indent=1))
+            shard["values"] = run.facts.get("values", {})
+    run_facts.write(folder, facts)
 
 
-def _renumber(run: Path, taken: Counter[tuple[str, str]]) -> None:
-    """Move a run's folders, such as `round-01`, behind the highest numbers so far, and update those in `taken`."""
-    plan, before = text_files.read_json(run / PLAN), taken.copy()
-
-    def moved(facts: dict[str, Any]) -> dict[str, Any]:
-        name = facts["experiment"]
-        number, repeats = (facts.get(key) and facts[key] + before[name, "round"] for key in ("round", "repeats"))
-        return facts | {"round": number, "repeats": repeats, "folder": f"{name}/round-{number:02d}"}
-
-    there = {*run.glob("*/*-*"), *(run / each["folder"] for each in plan["rounds"])}
-    numbered = [(int(end), path) for path in there if (end := path.name.rpartition("-")[2]).isdigit()]
-    for number, path in sorted(numbered, reverse=True):
-        kind = path.parent.name, path.name.rpartition("-")[0]
-        taken[kind] = max(taken[kind], number + before[kind])
-        if before[kind] and path.exists():
-            file = path.rename(path.with_name(f"{kind[1]}-{number + before[kind]:02d}")) / "round.json"
-            if file.exists():
-                text_files.write_text(file, json.dumps(moved(text_files.read_json(file)), indent=1))
-    text_files.write_text(run / PLAN, json.dumps(plan | {"rounds": [*map(moved, plan["rounds"])]}, indent=1))
+def _renumber(run: Path, highest: Counter[_Series]) -> None:
+    """Number a run's folders on from the `highest` numbers of the earlier runs, and raise those."""
+    plan, offsets = plan_facts.read(run), highest.copy()
+    folders = {*run.glob("*/*-*"), *(run / entry["folder"] for entry in plan["rounds"])}
+    numbered = [(int(end), folder) for folder in folders if (end := folder.name.rpartition("-")[2]).isdigit()]
+    for number, folder in sorted(numbered, reverse=True):  # from the last, so that no new name is still taken
+        series = _Series(folder.parent.name, folder.name.rpartition("-")[0])
+        highest[series] = max(highest[series], number + offsets[series])
+        if offsets[series] and folder.exists():
+            moved = folder.rename(folder.with_name(f"{series.prefix}-{number + offsets[series]:02d}"))
+            if round_facts.exists(moved):
+                round_facts.update(moved, cast(RoundFacts, _new_numbers(round_facts.read(moved), offsets)))
+    plan["rounds"] = [entry | _new_numbers(entry, offsets) for entry in plan["rounds"]]
+    plan_facts.write(run, plan)
     inventory.replace(run)
+
+
+def _new_numbers(entry: PlanEntry, offsets: Counter[_Series]) -> PlanEntry:
+    """Return the keys of a round that change with its number."""
+    offset = offsets[_Series(entry["experiment"], "round")]
+    number, repeats = entry["round"] + offset, entry.get("repeats")
+    return {
+        "round": number,
+        "repeats": repeats and repeats + offset,
+        "folder": f"{entry['experiment']}/round-{number:02d}",
+    }

@@ -1,4 +1,8 @@
-"""Writes what people and CI read from a run folder: index.html, summary.*, junit.xml and verdicts.json."""
+"""Writes what people and CI read from a run's folder: index.html, summary.*, junit.xml and the figures for later runs.
+
+`publish` judges the run first, and `render` uses its stored verdicts. `Earlier` holds the baseline and the trend with
+which the run is compared.
+"""
 
 from __future__ import annotations
 
@@ -108,6 +112,7 @@ def render(run: Path, earlier: Earlier | None = None, decision: Decision | None 
 
 
 def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:
+    """Write every output. `decision` is that of a signature, which the page then shows."""
     folder, missing = run.folder, [*run.problems.values()]
 
     # 1. Gather the judgement's result.
@@ -116,26 +121,26 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     judged = judged_run(run, verdicts, experiments)
 
     # 2. Compare it with a named baseline, which may fail the run.
-    own = without_headline(run, verdicts, experiments, judged.faults)
+    figures_of_run = without_headline(run, verdicts, experiments, judged.faults)
     if earlier:
-        earlier = earlier.for_run(folder, own)
-        earlier.judge(folder, own)
+        earlier = earlier.for_run(folder, figures_of_run)
+        earlier.judge(folder, figures_of_run)
 
     # 3. Decide the outcome. Nothing below changes it.
     outcome = decide(folder, verdicts or None)  # without verdicts, it finds out why
-    own = replace(own, verdict=outcome.word)
+    figures_of_run = replace(figures_of_run, verdict=outcome.word)
 
     # 4. Write what CI and later runs read.
     junit(folder, outcome)
-    snapshot.write(folder / snapshot.FIGURES, own)
+    snapshot.write(folder / snapshot.FIGURES, figures_of_run)
     if earlier:
-        earlier.attach(folder, own)
-    runs = trend.until(trend.entry(own), trend.read(folder / trend.TREND))
+        earlier.attach(folder, figures_of_run)
+    runs = trend.until(trend.entry(figures_of_run), trend.read(folder / trend.TREND))
     trend.write(folder / trend.TREND, runs)
 
     # 5. Write what people read.
     summary = summary_of(judged, outcome)
-    if compared := comparison_of(folder, own):
+    if compared := comparison_of(folder, figures_of_run):
         summary = replace(summary, comparison=comparison_view.sentence(compared))
     summary_file.write(folder, summary)
     text_files.write_text(folder / "summary.md", "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
@@ -150,16 +155,16 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         compared=compared,
         regressed=compared and compared.of(WORSE, BROKEN),
         comparison=comparison_view,
-        trend=comparison_view.trend_view(own, runs),
+        trend=comparison_view.trend_view(figures_of_run, runs),
         decision=decision,
-        first=first_page.view(summary, own, compared, decision),
+        first=first_page.view(summary, figures_of_run, compared, decision),
     )
 
 
 def _details(judged: JudgedRun, outcome: Outcome) -> View:
     """Return what the page shows besides the summary and earlier runs."""
     run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
-    blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
+    recoveries = [one.recovery for experiment in experiments for one in experiment.rounds if one.recovery]
     return {
         "folder": run.folder.resolve().name,
         "platform": str(run.facts.get("platform") or "the platform"),
@@ -168,7 +173,7 @@ def _details(judged: JudgedRun, outcome: Outcome) -> View:
         "warnings": conditions.warnings(run),
         "folds": folds(outcome.verdicts, {experiment.name: experiment.title for experiment in experiments}),
         "experiments": [experiment_view(experiment, verdicts) for experiment in experiments],
-        "bracket": max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
+        "bracket": max((stage.bracket_ms for recovery in recoveries for stage in recovery.stages), default=0),
         "bounds": conditions.bounds(run),
         "conditions": conditions.tables(run),
         "commands": conditions.commands(run),

@@ -1,4 +1,8 @@
-"""The JSON result of `run --result`, which tests read (docs/reference/fixture.md). Its figures are the report's."""
+"""Makes the JSON file of `run --result`, from which the pytest fixture reads its figures (docs/reference/fixture.md).
+
+The figures are those of the report. A test asserts on them, so a figure that cannot be trusted has no value: it has
+the state `not measured` or `not timed` instead, and a reason.
+"""
 
 from __future__ import annotations
 
@@ -63,11 +67,15 @@ def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path
 
 
 class _Missing(Exception):
-    """A figure has no value. The arguments are its state and the reason."""
+    """Raised for a figure that has no value."""
+
+    def __init__(self, state: str, why: str) -> None:
+        super().__init__(state, why)
+        self.state, self.why = state, why
 
 
 class _Measurements:
-    """The figures of a run's rounds."""
+    """The figures of a run's rounds. Each has a public method of its name, which raises _Missing without a value."""
 
     def __init__(self, folder: Path, verdicts: list[Verdict] | None) -> None:
         self._verdicts = read_verdicts(folder) if verdicts is None else verdicts
@@ -103,7 +111,7 @@ class _Measurements:
         try:
             return {"state": "measured", "value": measure()}
         except _Missing as missing:
-            return {"state": missing.args[0], "why": missing.args[1]}
+            return {"state": missing.state, "why": missing.why}
         except Exception as error:  # a damaged recording must fail only the tests that read this figure
             return {"state": _NOT_MEASURED, "why": f"{type(error).__name__}: {error}"}
 
@@ -213,17 +221,19 @@ class _Measurements:
 
     def _timed(self) -> Downtime[RoundFigures]:
         """Return the longest time without writes, unless it was not measured or its promise is not timed."""
-        every, worst = self._downtimes, self._downtime.worst
-        amiss = [each for each in every if not each.in_time]
-        broken = {each.checker for each in amiss if each.verdict == FAIL}
-        late = self._reasons(NOT_TIMED, *(each.checker for each in amiss if each.verdict == NOT_TIMED))
-        if late and not broken:
-            raise _Missing(NOT_TIMED, late[0])
-        if not all(away.complete for each in every for away in each.rounds):
+        late = [each for each in self._downtimes if not each.in_time]
+        broken = {each.checker for each in late if each.verdict == FAIL}
+        untimed = [each.checker for each in late if each.verdict == NOT_TIMED]
+        unknown = [each.checker for each in self._downtimes if each.verdict == UNKNOWN]
+        worst = self._downtime.worst
+        if not broken and (reasons := self._reasons(NOT_TIMED, *untimed)):
+            raise _Missing(NOT_TIMED, reasons[0])
+        if not all(one.complete for each in self._downtimes for one in each.rounds):
             raise _Missing(_NOT_MEASURED, "writes were not back at the end of the round")
-        gaps = self._reasons(UNKNOWN, "recording", *(each.checker for each in every if each.verdict == UNKNOWN))
-        if gaps or worst is None:
-            raise _Missing(_NOT_MEASURED, gaps[0] if gaps else "no client wrote after the fault")
+        if reasons := self._reasons(UNKNOWN, "recording", *unknown):
+            raise _Missing(_NOT_MEASURED, reasons[0])
+        if worst is None:
+            raise _Missing(_NOT_MEASURED, "no client wrote after the fault")
         if broken and broken <= {*self._ignored.values()}:
             raise _Missing(NOT_TIMED, "--slow-machine ignores late times")
         return self._downtime

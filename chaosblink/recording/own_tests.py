@@ -46,12 +46,12 @@ def replace_all(run: Path, results: Iterable[Result]) -> None:
 def read(run: Path) -> list[Result]:
     """Return each test's worst result; one unknown result if the file is damaged."""
     try:
-        found = msgspec.json.Decoder(Result).decode_lines((run / OWN_TESTS).read_bytes())
+        stored = msgspec.json.Decoder(Result).decode_lines((run / OWN_TESTS).read_bytes())
     except FileNotFoundError:
         return []
     except (OSError, ValueError, msgspec.DecodeError) as error:
         return [Result(OWN_TESTS, "unknown", f"{OWN_TESTS} cannot be read: {error}")]
     by_test: dict[tuple[str, str], list[Result]] = {}
-    for each in found:
+    for each in stored:
         by_test.setdefault((each.experiment, each.name), []).append(each)
     return [min(results, key=lambda each: WORST_FIRST.index(each.result)) for results in by_test.values()]

@@ -18,6 +18,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from chaosblink.history import OWN_PATH
+from chaosblink.recording.files import ROUND
 from chaosblink.system import text_files
 
 SUITES, TESTS = "conformance", "tests"
@@ -222,7 +223,7 @@ class Verdict:
     @property
     def is_conformance(self) -> bool:
         """Whether it is that of a conformance test. A user's experiment of that name has rounds."""
-        return self.experiment == SUITES and "round.json" not in str(self.evidence)
+        return self.experiment == SUITES and ROUND not in str(self.evidence)
 
     @property
     def is_for_other_platforms(self) -> bool:

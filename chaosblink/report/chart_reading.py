@@ -9,7 +9,7 @@ import click
 
 from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
-from chaosblink.report.readiness import COLOURS, Readiness, _wrapped, printable
+from chaosblink.report.readiness import COLOURS, Readiness, printable, wrapped
 from chaosblink.report.wording import counted
 from chaosblink.system.terminal import is_verbose
 
@@ -53,23 +53,23 @@ class ChartReading(Readiness):
         if broken := {each.question for each in self._with(FAIL)}:
             return " ".join(answer for question, answer in _ANSWERS.items() if question in broken)
         if self._with(UNKNOWN) or self._with(NOT_CHECKED):
-            found = "A part of it could not be read, and may hold an obstacle."
+            finding = "A part of it could not be read, and may hold an obstacle."
         else:
             where = " in the parts that it examined" if self.unexamined else ""
-            found = " ".join(self._unshown().values()) or f"Reading found no obstacle{where}."
+            finding = " ".join(self._unshown().values()) or f"Reading found no obstacle{where}."
         command = f"{self.test_run} {self.proof}".strip()
-        return f"{found} Only a real kill proves a failover: `{command}`."
+        return f"{finding} Only a real kill proves a failover: `{command}`."
 
     def text(self) -> str:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
         read = f"{counted(len(self.servers), 'group')} of servers read in {self.seconds:.1f} s; nothing was installed"
-        parts = [f"{_wrapped(self.answer)}\n{verdict}   {self.counts}\n{read}"]
+        parts = [f"{wrapped(self.answer)}\n{verdict}   {self.counts}\n{read}"]
         for question in _ANSWERS:
             if broken := [each for each in self._with(FAIL) if each.question == question]:
                 parts += [click.style(question, bold=True), *map(self._finding, broken)]
         lists = ("Expected from outside the chart", self.expected), ("Not examined", self.unexamined)
-        parts += [*self._unanswered(), *(_wrapped(f"{title}: {'; '.join(items)}") for title, items in lists if items)]
-        parts.append("\n".join(_wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose()))
+        parts += [*self._unanswered(), *(wrapped(f"{title}: {'; '.join(items)}") for title, items in lists if items)]
+        parts.append("\n".join(wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose()))
         return "\n\n".join(filter(None, parts))
 
     def stored(self) -> dict[str, object]:
@@ -89,7 +89,7 @@ class ChartReading(Readiness):
         )
         if more := len(result.findings) - len(shown):
             lines.append(f"  - and {more} more, which the report and --verbose show")
-        lines = [*map(_wrapped, [*lines, f"  Effect: {result.effect}", f"  Fix: {result.fix}"])]
+        lines = [*map(wrapped, [*lines, f"  Effect: {result.effect}", f"  Fix: {result.fix}"])]
         if isinstance(result, ChartResult) and result.snippet:
             lines += ["  Values:", *(textwrap.indent(printable(row), "    ") for row in result.snippet.splitlines())]
         return "\n".join([*lines, *([f"  {self._proof(result)}"] if result.experiment else [])])

@@ -12,6 +12,7 @@ import click
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from chaosblink import __version__
+from chaosblink.recording import run_facts
 from chaosblink.recording.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
 from chaosblink.report.junit import FILE, write_suites
 from chaosblink.report.page import write_page
@@ -25,7 +26,7 @@ _PREFIX = "chaosblink_conformance"
 
 def withdraw(folder: Path) -> None:
     """Remove an earlier answer, so that not even a killed call leaves READY. Metrics that keep an alert firing stay."""
-    if not any((folder / name).is_file() for name in (JSON, METRICS)) or (folder / "run.json").exists():
+    if not any((folder / name).is_file() for name in (JSON, METRICS)) or run_facts.exists(folder):
         return
     try:
         if (metrics := folder / METRICS).is_file():

@@ -1,4 +1,8 @@
-"""Words a comparison for the page and the terminal, and lays out the small charts of the trend."""
+"""Words a comparison of two runs for the page and the terminal, and lays out the small charts of the trend.
+
+`signoff.comparison` has already given each promise a word, such as `worse` or `too few rounds`. A `Figure` is one
+promise's value in every round of a run. The trend shows each promise over the last runs.
+"""
 
 from __future__ import annotations
 
@@ -40,16 +44,16 @@ LISTED = 25
 def sentence(compared: Comparison) -> str:
     """Say in one sentence what is worse, better, new or not run, and how many rounds the test needs."""
     later = started(compared.old.wall) > started(compared.new.wall) > 0
-    kind = "later" if later else "signed" if compared.old.signed_by else "earlier"
-    old = f"the {kind} run of {moment(compared.old.wall)}"
+    which = "later" if later else "signed" if compared.old.signed_by else "earlier"
+    old = f"the {which} run of {moment(compared.old.wall)}"
     if compared.refused:
         return f"Not compared with {old}: {compared.refused}."
     parts: list[str] = []
     for word in (WORSE, BROKEN, UNCLEAR, BETTER, NEW, NOT_RUN):
-        if found := compared.of(word):
-            how_many = len(found) if parts else counted(len(found), "promise")
-            example = "" if parts else _example(found)
-            if word == NEW and (broken := sum(bool(each.new and each.new.verdict == FAIL) for each in found)):
+        if changes := compared.of(word):
+            how_many = len(changes) if parts else counted(len(changes), "promise")
+            example = "" if parts else _example(changes)
+            if word == NEW and (broken := sum(bool(each.new and each.new.verdict == FAIL) for each in changes)):
                 example = f"{broken} broken"
             parts.append(f"{how_many} {word} ({example})" if example else f"{how_many} {word}")
     if few := len(compared.of(TOO_FEW)):

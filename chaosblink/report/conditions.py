@@ -1,4 +1,7 @@
-"""What the run was measured with: versions, options, machine, the outages its settings allow, commands."""
+"""Words the conditions of a run for the report: versions, options, machine, load, and the commands that repeat it.
+
+All of it comes from run.json and the rounds' settings, in which any key may be missing.
+"""
 
 from __future__ import annotations
 
@@ -68,8 +71,8 @@ def warnings(run: Run) -> list[str]:
     return _sentences(run.facts.get("warnings") or [])
 
 
-def _sentences(told: Any) -> list[str]:
-    return [text(each) for each in (told if isinstance(told, list) else [told])]
+def _sentences(value: Any) -> list[str]:
+    return [text(each) for each in (value if isinstance(value, list) else [value])]
 
 
 def logins_through(run: Run) -> str:
@@ -98,7 +101,7 @@ def advice(run: Run, verdicts: list[Verdict]) -> str:
 
 def load(run: Run) -> dict[str, str]:
     """Return what decides the load by name, without the measurements from which it was chosen."""
-    found: dict[str, set[str]] = {}
+    values_by_name: dict[str, set[str]] = {}
     for each in recorded_rates(run):
         paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (each.get("paths") or {}).items()}
         pace = f"lowered to {each.get('pace')}" if each.get("changes") else each.get("pace")
@@ -109,8 +112,8 @@ def load(run: Run) -> dict[str, str]:
             users = f"arriving with {share or f'{offered:g} requests a second'}"
             paths = {name: rate for name, rate in paths.items() if not (share and name.startswith(OWN_PATH))}
         for name, value in (paths | {"Locust users": users, "pace": pace}).items():
-            found.setdefault(name, set()).add(str(value))
-    return {name: " or ".join(sorted(values)) for name, values in found.items()}
+            values_by_name.setdefault(name, set()).add(str(value))
+    return {name: " or ".join(sorted(values)) for name, values in values_by_name.items()}
 
 
 def recorded_rates(run: Run) -> list[dict[str, Any]]:
@@ -138,7 +141,9 @@ def tables(run: Run) -> dict[str, Pairs]:
 def bounds(run: Run) -> list[list[Any]]:
     """Return the longest outages that the live settings allow, each value once, with its formula and inputs."""
     every = [one.settings.get("bounds") for experiment in run.experiments for one in experiment.rounds]
-    found = [pair for each in every if isinstance(each, dict) for pair in each.items() if isinstance(pair[1], dict)]
+    by_component = [
+        pair for each in every if isinstance(each, dict) for pair in each.items() if isinstance(pair[1], dict)
+    ]
     rows = {
         (component, str(bound)): [
             component,
@@ -146,7 +151,7 @@ def bounds(run: Run) -> list[list[Any]]:
             text(bound.get("formula")),
             ", ".join(f"{name} = {value}" for name, value in pairs(bound.get("inputs"))) or _NOT_RECORDED,
         ]
-        for component, bound in found
+        for component, bound in by_component
     }
     return list(rows.values())
 
@@ -167,13 +172,13 @@ def moment(wall: Any) -> str:
 
 def duration(run: Run) -> str:
     """Return the run's own duration, or else the time from its start to its last recorded moment."""
-    told, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
+    total_s, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
     events = [event.at for experiment in run.experiments for one in experiment.rounds for event in one.events]
-    if not isinstance(told, int | float):
+    if not isinstance(total_s, int | float):
         if not events:
             return _NOT_RECORDED
-        told = (max(events) - (began if isinstance(began, int) else min(events))) / 1e9
-    minutes, seconds = divmod(round(told), 60)
+        total_s = (max(events) - (began if isinstance(began, int) else min(events))) / 1e9
+    minutes, seconds = divmod(round(total_s), 60)
     hours, minutes = divmod(minutes, 60)
     return f"{hours} h {minutes} min" if hours else f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
 

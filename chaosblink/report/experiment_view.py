@@ -22,18 +22,18 @@ from chaosblink.system import plugins
 
 def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> View:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
-    rounds, mine = experiment.rounds, [each for each in verdicts if each.experiment == experiment.name]
+    rounds, own = experiment.rounds, [each for each in verdicts if each.experiment == experiment.name]
     left_out = superseded(one.recorded for one in rounds)
     longest = max(rounds, key=lambda one: (one.recorded.number not in left_out, one.worst_ms()), default=None)
     by_round = tables.by_round(rounds)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
-        "counts": counts([each for each in mine if each.component != TESTS]),
+        "counts": counts([each for each in own if each.component != TESTS]),
         "done": _done(experiment),
         "maintenance": longest and longest.maintenance,
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
-        "charts": _charts(rounds, mine),
+        "charts": _charts(rounds, own),
         "stages": tables.by_stage(rounds),
         "rounds": by_round,
         "columns": by_round.headings,
@@ -95,8 +95,8 @@ def _last_line(exception: Any) -> str:
 
 def _charts(rounds: list[RoundFigures], verdicts: list[Verdict]) -> list[Figure]:
     """Draw each round's steps of recovery, and each path's outages beside their bounds."""
-    blames = {one.name: one.blame for one in rounds if one.blame}
-    steps = chart_rounds.blame_bars(blames, {one.name: one.hits for one in rounds})
+    recoveries = {one.name: one.recovery for one in rounds if one.recovery}
+    steps = chart_rounds.recovery_bars(recoveries, {one.name: one.hits for one in rounds})
     outages = {
         name: [outage.whole_ms if outage else None for outage in by_round]
         for name, by_round in tables.outages_in_focus(rounds).items()
@@ -109,16 +109,16 @@ def _bounds(rounds: list[RoundFigures], verdicts: list[Verdict]) -> dict[str, fl
     component = next((one.recorded.component for one in rounds if one.recorded.component), "")
     promised = [each.bound for each in verdicts if each.promise == f"{component}-writes-back"]
     allowed = [configured_ms(one.recorded) for one in rounds]
-    found = {"promised": [*filter(is_number, promised)], "live settings allow": [*filter(is_number, allowed)]}
-    return {name: float(max(times)) for name, times in found.items() if times}
+    candidates = {"promised": [*filter(is_number, promised)], "live settings allow": [*filter(is_number, allowed)]}
+    return {name: float(max(times)) for name, times in candidates.items() if times}
 
 
 def _in_full(one: RoundFigures) -> View:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no charts."""
     recorded = since_first_success(load(one.recorded.folder))
-    found = {"round": one.name, "errors": one.errors, "redundant": one.redundant_ms is not None}
+    values = {"round": one.name, "errors": one.errors, "redundant": one.redundant_ms is not None}
     if (window := chart_round.window(recorded, one.redundant_ms)) is None:
-        return found | {"charts": [], "under_way": None}
+        return values | {"charts": [], "under_way": None}
     charts = [
         chart_round.lanes(recorded, window, [path.path for path in one.paths]),
         *(chart_round.latency(recorded, window, path.path) for path in one.paths if path.focus or path.path == LOGIN),
@@ -129,4 +129,4 @@ def _in_full(one: RoundFigures) -> View:
         chart_round.machine(recorded, window),
     ]
     under_way = sum(op.start <= window.t0 < op.end for op in recorded.operations)
-    return found | {"charts": list(filter(None, charts)), "under_way": under_way}
+    return values | {"charts": list(filter(None, charts)), "under_way": under_way}

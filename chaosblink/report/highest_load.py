@@ -1,4 +1,7 @@
-"""The result of a search for the highest load that survives a fault: its sentences, its page, and a comparison."""
+"""Words, stores and compares the result of `run --find-load`: the highest load at which a fault is survived.
+
+A search runs one experiment at several loads. Each of these runs is a `Step`, and has its own folder and report.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ class Step:
     """Each `experiment/promise` that was not kept, but that `--known` or `--slow-machine` lets pass."""
 
     @property
-    def told(self) -> str:
+    def failure(self) -> str:
         """What happened at a load that did not keep every promise."""
         if not self.injected:
             return "service was not normal even before the fault"
@@ -108,8 +111,8 @@ class Search:
             yield f"In {self.experiment}, no load was seen to keep every promise."
         loads: dict[str, list[str]] = {}
         for each in sorted((each for each in self.steps if each.verdict != KEPT), key=lambda each: each.load):
-            loads.setdefault(each.told, []).append(f"{each.load:g}")
-        yield from (f"At {' and '.join(at)}, {told}." for told, at in loads.items())
+            loads.setdefault(each.failure, []).append(f"{each.load:g}")
+        yield from (f"At {' and '.join(at)}, {failure}." for failure, at in loads.items())
         yield from (f"The platform is still unwell: {each.unwell}." for each in self.steps if each.unwell)
         if let_pass := sorted({name for each in self.steps for name in each.let_pass}):
             yield f"That leaves out the failures that --known or --slow-machine lets pass: {', '.join(let_pass)}."
@@ -173,11 +176,11 @@ def read(folder: Path) -> Search:
         raise PlatformError(f"{folder} has no usable {FILE}: name a folder of `chaosblink run --find-load`") from None
 
 
-def write(folder: Path, found: Search) -> Path:
+def write(folder: Path, search: Search) -> Path:
     """Write the figures and the page, and return the page."""
-    content = {"format": text_files.FORMAT, "highest": found.highest, **asdict(found)}
+    content = {"format": text_files.FORMAT, "highest": search.highest, **asdict(search)}
     text_files.write_text(folder / FILE, json.dumps(content, indent=1))
-    return write_page(folder, "highest_load.html.j2", search=found, figure=_chart(found), folder_of=folder_of)
+    return write_page(folder, "highest_load.html.j2", search=search, figure=_chart(search), folder_of=folder_of)
 
 
 def compared(old: Search, new: Search) -> tuple[list[str], bool]:
@@ -205,11 +208,11 @@ def _regressions(old: Search, new: Search) -> Iterator[str]:
         yield "it now stays unwell after the load has ended"
 
 
-def _chart(found: Search) -> Figure:
-    steps = sorted((each for each in found.steps if each.injected), key=lambda each: each.load)
+def _chart(search: Search) -> Figure:
+    steps = sorted((each for each in search.steps if each.injected), key=lambda each: each.load)
     timed = [(each.load, each.recovery_s, each.verdict) for each in steps if each.recovery_s is not None]
     never = [each.load for each in steps if each.recovery_s is None]
-    promised = max((each.promised_s or 0 for each in found.steps), default=0)
+    promised = max((each.promised_s or 0 for each in search.steps), default=0)
     longest = 1.2 * max(1, promised, *(seconds for _, seconds, _ in timed))
     looks = {WORDS[verdict]: _LOOKS[verdict] for _, _, verdict in timed}
     looks |= {"did not recover": _NEVER} if never else {}
@@ -218,7 +221,7 @@ def _chart(found: Search) -> Figure:
     def draw(canvas: Canvas) -> None:
         canvas.legend(looks)
         (top, bottom), tick = canvas.take(220), round_step(longest, 4)
-        x, y = Scale(0, found.capacity, 44, canvas.right), Scale(0, tick * math.ceil(longest / tick), bottom, top)
+        x, y = Scale(0, search.capacity, 44, canvas.right), Scale(0, tick * math.ceil(longest / tick), bottom, top)
         canvas.y_axis(y, x.start)
         canvas.x_axis(x, "requests a second, up to the capacity")
         if promised:
@@ -229,4 +232,4 @@ def _chart(found: Search) -> Figure:
         canvas.marks([(x(load), top) for load in never], _NEVER)
 
     note = "Seconds without logins or without a path of your application, in the worst round."
-    return chart("Recovery time against the load", " ".join(found.sentences()), draw, note)
+    return chart("Recovery time against the load", " ".join(search.sentences()), draw, note)

@@ -91,8 +91,8 @@ def _case(experiment: str, verdict: Verdict, share: float, outcome: Outcome) -> 
 def _seconds(run: Path, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
     if experiment == SUITES:
-        told = run_facts.read_as_stored(run).get("duration_s")
-        return float(told) if isinstance(told, int | float) else 0
+        duration_s = run_facts.read_as_stored(run).get("duration_s")
+        return float(duration_s) if isinstance(duration_s, int | float) else 0
     return sum(map(_seconds_of_round, (run / experiment).glob("round-*")))
 
 

@@ -21,18 +21,20 @@ def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
     """Return the rounds' loads and what became of their people; empty if no round has recorded its load."""
     counts = sum(rounds, Counter[str]())
     different = list(dict.fromkeys(filter(None, loads)))
-    said = [f"The load was {', and in other rounds '.join(different)}."] if different else []
+    sentences = [f"The load was {', and in other rounds '.join(different)}."] if different else []
     if arrived := counts.total() - counts["behind"]:
         out = counts["gave up"] + counts["crowded"]
         waited = f", and {counts[DELAYED]:,} got in only by retrying or after more than {REQUEST_LIMIT_MS / 1000:g} s"
-        said.append(f"Of {arrived:,} arriving people, {out:,} never got in{waited if counts[DELAYED] else ''}.")
+        sentences.append(f"Of {arrived:,} arriving people, {out:,} never got in{waited if counts[DELAYED] else ''}.")
         if out or counts[DELAYED]:
-            said.append("People retry, while the failed logins and requests below are single tries.")
+            sentences.append("People retry, while the failed logins and requests below are single tries.")
     if counts["crowded"]:
-        said.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
+        sentences.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
     if counts["behind"]:
-        said.append(f"The load generator fell behind and left out {counts['behind']:,}; that is no platform failure.")
-    return " ".join(said)
+        sentences.append(
+            f"The load generator fell behind and left out {counts['behind']:,}; that is no platform failure."
+        )
+    return " ".join(sentences)
 
 
 def requests(recorded: Round, view: Window) -> Figure | None:
@@ -43,7 +45,7 @@ def requests(recorded: Round, view: Window) -> Figure | None:
         return None
 
     def per_second(moments: Iterable[int]) -> dict[float, float]:
-        return {at: len(found) / BIN_S for at, found in binned(((at, 1) for at in moments), view.t0, BIN_S * 1000)}
+        return {at: len(in_bin) / BIN_S for at, in_bin in binned(((at, 1) for at in moments), view.t0, BIN_S * 1000)}
 
     good = [op.end for op in every if op.outcome == "ok"]
     offered = per_second(op.due for op in every if op.path != LOCUST or not recorded.arrivals)

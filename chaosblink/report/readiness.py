@@ -1,4 +1,8 @@
-"""The answer of `chaosblink conformance` for one cluster: for the terminal, and as JUnit and JSON."""
+"""Words the answer of `chaosblink conformance` for one cluster, for the terminal and as JUnit and JSON.
+
+That command injects no fault. It applies rules to the servers' live settings, and forecasts from them whether a
+failover would work. The cluster is READY if every rule holds and every forecast is good.
+"""
 
 from __future__ import annotations
 
@@ -96,9 +100,9 @@ class Readiness:
     def counts(self) -> str:
         if self.error:
             return "no rule was applied"
-        found = Counter(each.status for each in self.results)
-        others = "".join(f", {found[status]} {word}" for status, word in COUNTED.items() if found[status])
-        return f"{found[PASS]} of {len(self.results)} rules hold{others}"
+        by_status = Counter(each.status for each in self.results)
+        others = "".join(f", {by_status[status]} {word}" for status, word in COUNTED.items() if by_status[status])
+        return f"{by_status[PASS]} of {len(self.results)} rules hold{others}"
 
     def assuming(self, what: str) -> Readiness:
         """Return it with one more condition for each successor that it names."""
@@ -110,9 +114,9 @@ class Readiness:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
         servers = counted(len(self.servers), "server")
         head = f"{verdict}   {self.counts}\n{servers} read in {self.seconds:.1f} s; nothing was written"
-        held = "\n".join(_wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose())
-        head = "\n".join([*(_wrapped(each.answer) for each in self.forecasts), head])
-        rest = _wrapped(f"Not examined: {'; '.join(self.unexamined)}") if self.unexamined else ""
+        held = "\n".join(wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose())
+        head = "\n".join([*(wrapped(each.answer) for each in self.forecasts), head])
+        rest = wrapped(f"Not examined: {'; '.join(self.unexamined)}") if self.unexamined else ""
         return "\n\n".join(filter(None, [head, *map(self._finding, self._with(FAIL)), *self._unanswered(), rest, held]))
 
     def stored(self) -> dict[str, object]:
@@ -135,6 +139,7 @@ class Readiness:
         }
 
     def _with(self, status: str) -> list[RuleResult]:
+        """Return the results that have this status."""
         return [each for each in self.results if each.status == status]
 
     def _unshown(self) -> dict[str, str]:
@@ -147,7 +152,7 @@ class Readiness:
 
     def _finding(self, result: RuleResult) -> str:
         lines = [f"✗ {result.rule}: {result.why}", f"  Effect: {result.effect}", f"  Fix: {result.fix}"]
-        return "\n".join([*map(_wrapped, lines), f"  {self._proof(result)}"])
+        return "\n".join([*map(wrapped, lines), f"  {self._proof(result)}"])
 
     def _proof(self, result: RuleResult) -> str:
         return f"Proof, only on a test installation: {self.test_run} {result.experiment}"
@@ -159,9 +164,9 @@ class Readiness:
             alike[COUNTED[each.status].capitalize(), each.why, each.fix].append(each.rule)
         for (word, why, grant), rules in alike.items():
             lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}", grant and f"  To check it: {grant}"]
-            yield "\n".join(map(_wrapped, filter(None, lines)))
+            yield "\n".join(map(wrapped, filter(None, lines)))
         for each in (one for one in self.results if one.not_understood and one.status != NOT_CHECKED):
-            yield _wrapped(f"Not understood by {each.rule}: {'; '.join(each.not_understood)}")
+            yield wrapped(f"Not understood by {each.rule}: {'; '.join(each.not_understood)}")
 
     def suite(self, among_others: bool) -> ElementTree.Element:
         """Return its part of the JUnit file. CI tells cases apart by their class, so that then names the cluster."""
@@ -193,7 +198,7 @@ def printable(text: str) -> str:
     return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]", "?", text)
 
 
-def _wrapped(line: str) -> str:
+def wrapped(line: str) -> str:
     """Wrap a line outside its commands."""
     tied = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), printable(line))
     width = max(40, shutil.get_terminal_size().columns)

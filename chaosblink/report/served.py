@@ -36,9 +36,11 @@ Service = dict[str, dict[str, dict[str, float | None]]]
 
 def over_rounds(rounds: Sequence[Served]) -> Service:
     """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
-    found = {path: [one.users[path] for one in rounds if path in one.users] for path in USERS}
+    by_client = {path: [one.users[path] for one in rounds if path in one.users] for path in USERS}
     return {
-        path: {phase: _joined([one[phase] for one in each]) for phase in PHASES} for path, each in found.items() if each
+        path: {phase: _joined([one[phase] for one in each]) for phase in PHASES}
+        for path, each in by_client.items()
+        if each
     }
 
 

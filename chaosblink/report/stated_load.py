@@ -1,4 +1,7 @@
-"""Says which load each fault, each of the user's paths and the store under fault got."""
+"""Words the load of a run: what was offered, what was really sent, and how often the store under fault was probed.
+
+The user's own paths are the clients that a platform file defines for the user's applications.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +21,17 @@ def of_run(rounds: Sequence[tuple[Round, Counter[str]]], achieved: Sequence[Mapp
     by_load: dict[str, list[tuple[Round, Counter[str]]]] = {}
     for recorded, counts in rounds:
         by_load.setdefault(str(recorded.settings.get("load") or ""), []).append((recorded, counts))
-    said = []
+    sentences = []
     for load, alike in by_load.items():
-        mine = [recorded for recorded, _ in alike]
-        where = f" in {names(list(dict.fromkeys(each.experiment for each in mine)))}" if len(by_load) > 1 else ""
-        said += [stated([load and load + where], [counts for _, counts in alike]), _of_paths(mine) if load else ""]
-    return " ".join(filter(None, [*said, _really_sent(achieved)]))
+        with_this_load = [recorded for recorded, _ in alike]
+        where = (
+            f" in {names(list(dict.fromkeys(each.experiment for each in with_this_load)))}" if len(by_load) > 1 else ""
+        )
+        sentences += [
+            stated([load and load + where], [counts for _, counts in alike]),
+            _of_paths(with_this_load) if load else "",
+        ]
+    return " ".join(filter(None, [*sentences, _really_sent(achieved)]))
 
 
 def _really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
@@ -62,8 +70,8 @@ def _between(rates: Sequence[float]) -> str:
 def _intervals(recorded: Round) -> dict[str, float]:
     """Return the ms between each path's operations. A locustfile sets its own pace."""
     paths = recorded.settings.get("paths")
-    found = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
-    return {path: ms for path, ms in found.items() if is_number(ms) and ms and path != OWN_LOAD}
+    intervals = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
+    return {path: ms for path, ms in intervals.items() if is_number(ms) and ms and path != OWN_LOAD}
 
 
 def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:

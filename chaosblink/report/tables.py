@@ -53,9 +53,11 @@ def by_round(rounds: list[RoundFigures]) -> Table:
         {
             "Round": one.name + _flaw(one),
             **{(label, "outage"): _whole(each[position]) for label, each in outages.items()},
-            **{(name.capitalize(), ""): one.blame and one.blame.text(one.blame.stage(name)) for name in STAGES},
+            **{
+                (name.capitalize(), ""): one.recovery and one.recovery.text(one.recovery.stage(name)) for name in STAGES
+            },
             ("All back", ""): None if one.redundant_ms is None else round(one.redundant_ms),
-            "Failover": one.blame and one.blame.kind,
+            "Failover": one.recovery and one.recovery.kind,
             (others, "% of the CPU"): _percent(one.machine.others) if one.machine else None,
             ("Work took", "% of the reference"): _percent(one.machine.pace) if one.machine else None,
         }
@@ -89,11 +91,11 @@ def by_store(rounds: list[RoundFigures]) -> Table:
 
 
 def _store(name: str, rounds: list[RoundFigures]) -> Cells:
-    mine = [(one.name, store) for one in rounds for store in one.stores if store.store == name]
-    sums, read = total([store for _, store in mine]), sum(store.lost is not None for _, store in mine)
+    by_round = [(one.name, store) for one in rounds for store in one.stores if store.store == name]
+    sums, read = total([store for _, store in by_round]), sum(store.lost is not None for _, store in by_round)
 
     def at_least(count: int) -> str:
-        return "not read" if not read else amount(count) if read == len(mine) else f"{amount(count)} or more"
+        return "not read" if not read else amount(count) if read == len(by_round) else f"{amount(count)} or more"
 
     return {
         "Store": name,
@@ -101,7 +103,8 @@ def _store(name: str, rounds: list[RoundFigures]) -> Cells:
         ("Lost", ""): at_least(sums.lost),
         ("Refused but stored", ""): at_least(sums.phantom),
         ("Stored twice", ""): at_least(sums.duplicate),
-        "Rounds that could not be read": "; ".join(f"{at}: {store.why}" for at, store in mine if store.why) or "none",
+        "Rounds that could not be read": "; ".join(f"{at}: {store.why}" for at, store in by_round if store.why)
+        or "none",
     }
 
 

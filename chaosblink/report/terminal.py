@@ -170,15 +170,17 @@ def _details(fault: FaultRow) -> list[view.Note]:
 
 def _print_failures(summary: Summary, console: Console) -> None:
     """Print the most urgent diagnoses, and the promises without one. `--verbose` lists every promise further down."""
-    told = {(fault.experiment, one.promises[0]): one for fault in summary.faults for one in fault.diagnoses}
-    leading = [each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in told]
+    diagnoses = {(fault.experiment, one.promises[0]): one for fault in summary.faults for one in fault.diagnoses}
+    leading = [
+        each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in diagnoses
+    ]
     others = [*summary.broken, *(each for fault in summary.faults for each in view.undiagnosed(fault))]
     every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(others))
     every.sort(key=lambda each: urgency(each[0]))
     listed = [each for position, each in enumerate(every) if position < LISTED or each[0].lost_data or is_verbose()]
     last = {broken.reproduce: broken for broken, _ in listed}
     for broken, more in listed:
-        if diagnosis := told.get((broken.experiment, broken.promise)):
+        if diagnosis := diagnoses.get((broken.experiment, broken.promise)):
             _print_diagnosis(broken.experiment, diagnosis, console)
         else:
             why = f"{broken.experiment}, {broken.told}" if broken.told else broken.why
@@ -211,10 +213,10 @@ def _wrapped(text: Text, console: Console, first: int, later: int) -> Text:
 
 
 def _print_reason(broken: Broken, more: int, why: str, console: Console) -> None:
-    said = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
+    label = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
     if broken.verdict == UNKNOWN:
         broken = replace(broken, sentence=f'the promise "{broken.sentence}"')
-    console.print(said + Text(_promise(broken, more)))
+    console.print(label + Text(_promise(broken, more)))
     console.print(indented(Text(why), 2))
 
 
@@ -249,8 +251,8 @@ def markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
         yield from _markdown_table(summary.faults)
     for broken, more in all_reasons(summary):
         again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
-        said = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
-        yield f"\n**{said}**<br>{plain(shorten(broken.told or broken.why, LONGEST))}{again}"
+        heading = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
+        yield f"\n**{heading}**<br>{plain(shorten(broken.told or broken.why, LONGEST))}{again}"
     yield from (f"\n{plain(text)}" for text, _ in (*view.below(summary), *view.reach(summary), *view.method(summary)))
     yield from (f"\nBefore the run: {plain(line)}" for line in warned)
     if summary.stand_ins:

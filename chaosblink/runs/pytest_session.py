@@ -1,4 +1,8 @@
-"""Makes one report of the runs and the tests of a pytest session; the plugin asks for it with `combine --session`."""
+"""Makes one report of the runs and the tests of a pytest session.
+
+The pytest plugin may be installed without the engine, so it starts `chaosblink combine --session`. It sends each test
+as JSON (`name`, `result`, `message`, `failed`, `experiment`, `seconds`), and gets JSON back.
+"""
 
 from __future__ import annotations
 
@@ -28,14 +32,14 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
     with redirect_stdout(io.StringIO()) as text:
         print_table(folder)
         print(f"report: {page}")
-    ended = outcome.decide(folder)
+    result = outcome.decide(folder)
     failures = {
-        row.key.lstrip("/"): f"{sentence(row)}: {row.verdict}: {row.why}\nreport: {page}"
-        for row in ended.verdicts
-        if row.key in ended.failing
-        if row.component != TESTS or not any(test["failed"] for test in tests)
+        verdict.key.lstrip("/"): f"{sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
+        for verdict in result.verdicts
+        if verdict.key in result.failing
+        if verdict.component != TESTS or not any(test["failed"] for test in tests)
     }
-    return {"exit_code": ended.code, "text": text.getvalue().strip(), "failures": failures}
+    return {"exit_code": result.code, "text": text.getvalue().strip(), "failures": failures}
 
 
 def record(folder: Path, tests: list[dict[str, Any]]) -> None:

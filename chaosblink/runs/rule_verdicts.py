@@ -31,19 +31,21 @@ def are_wanted() -> bool:
 
 def read(target: Target, progress: Callable[[str], None]) -> list[RuleResult]:
     """Apply the rules until none fails the run or the time is up, and return the last results."""
-    found = apply_rules(target)
+    results = apply_rules(target)
 
     def hold() -> bool:
-        found[:] = apply_rules(target)
-        return not failing(found)
+        results[:] = apply_rules(target)
+        return not failing(results)
 
-    if awaited := failing(found):
+    if awaited := failing(results):
         progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {names(awaited)}")
         with suppress(Timeout):
             until(hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
-    if left := failing(found):
-        progress(f"the run will fail because of {names(left)}; to accept a rule, give a reason in `{RULES_OFF}`")
-    return found
+    if still_failing := failing(results):
+        progress(
+            f"the run will fail because of {names(still_failing)}; to accept a rule, give a reason in `{RULES_OFF}`"
+        )
+    return results
 
 
 def failing(results: Iterable[RuleResult]) -> list[str]:
@@ -59,8 +61,8 @@ def store(results: list[RuleResult], command: str, run: Path) -> None:
 
 def verdict(result: RuleResult, command: str) -> Verdict:
     """Return the verdict on a rule. One that is turned off, or that our account may not check, is not run."""
-    said = {PASS: "", OFF: f"turned off: {result.why}"}
-    why = said.get(result.status, result.line().removeprefix(f"{result.component}: "))
+    fixed_reasons = {PASS: "", OFF: f"turned off: {result.why}"}
+    why = fixed_reasons.get(result.status, result.line().removeprefix(f"{result.component}: "))
     return Verdict(
         experiment=SUITES,
         promise=result.rule,

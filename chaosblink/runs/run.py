@@ -1,4 +1,9 @@
-"""A chaos run, from the command to the report: inject faults in the seed's order, judge, report."""
+"""Runs chaos experiments on a platform that is up: injects their faults in the seed's order, judges, and reports.
+
+`on` is the entry point of `chaosblink run`, and adds the second run of `--confirm`. A `Session` is one run. It runs
+each experiment's rounds, and repeats those that say nothing about the platform: a false start, which ends before its
+fault, and a round that our own trouble or a slow machine has spoilt.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +13,7 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 import msgspec
@@ -27,7 +33,8 @@ from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render
-from chaosblink.recording import circumstances, own_tests
+from chaosblink.recording import circumstances, own_tests, round_facts
+from chaosblink.recording.files import TIMELINE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.run_facts import ASKED_FOR
 from chaosblink.recording.verdicts import Verdict
@@ -122,7 +129,7 @@ def _once(
     terminal = Terminal({each.name: each.title for each in chosen})
     try:
         with opened(target, chosen, options, terminal.show, folder) as session:
-            terminal.expect(session._usual_rounds())
+            terminal.expect(session.usual_rounds())
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
             _try_suites(session)
@@ -209,22 +216,15 @@ class Session:
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
         self._interlude = Interlude()
-        self._unwell_in = ""
-        """The experiment that found the platform unwell before its fault. Later experiments are not started."""
+        self._failed_baseline_in = ""
+        """The experiment whose platform was unhealthy even before its fault. Later experiments are not started."""
         self._seed = options.seed
-        facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
-        facts |= {
-            name: True for name in ("confirm", "slow_machine", "deletes_data", "if_possible") if getattr(options, name)
-        }
-        if folder and folder.name.endswith(reruns.AGAIN):
-            facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
-        facts |= {ASKED_FOR: [*self._chosen]} if options.needs_all else {}
-        facts["experiments"] = [each.name for each in possible]
+        recorded_options = _recorded_options(options, folder, [*self._chosen], [each.name for each in possible])
         loses_a_node = any(each.takes_a_node for each in possible)
         self._rates = _rates(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
         offered = {scope.OFFERED: resolver.count_offered(target, chosen)}
-        self.folder = run_folder.create(target, facts, folder=folder, facts=load | offered)
+        self.folder = run_folder.create(target, recorded_options, folder=folder, facts=load | offered)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)
         with circumstances.changed(self.folder) as stored:
@@ -241,7 +241,7 @@ class Session:
         """Return the experiments' names in the order in which they run; those that cannot run here come last."""
         return [*dict.fromkeys(planned.experiment for planned in self._plan), *self._not_run]
 
-    def _usual_rounds(self) -> list[tuple[str, int]]:
+    def usual_rounds(self) -> list[tuple[str, int]]:
         """Return the experiment and the usual seconds of each planned round."""
         planned = (self._chosen[each.experiment] for each in self._plan)
         return [(each.name, each.storm_s + min(each.seconds, _LONG_ROUND_S)) for each in planned]
@@ -252,9 +252,11 @@ class Session:
             judged = None
             if why := self._not_run.get(name):
                 self._progress(f"{name} is not run: {why}")
-            elif self._unwell_in:
+            elif self._failed_baseline_in:
                 first = next(each for each in self._plan if each.experiment == name)
-                self._ended_early(self._chosen[name], first, f"the platform was unwell before {self._unwell_in}")
+                self._ended_early(
+                    self._chosen[name], first, f"the platform was unwell before {self._failed_baseline_in}"
+                )
             else:
                 judged = self._run(self._chosen[name], [each for each in self._plan if each.experiment == name])
             self._recordings[name] = Recording(name, judged or self._judge(name)[0])
@@ -293,26 +295,26 @@ class Session:
                 self._target, self.folder, chosen, due, self._weakened, self._progress, self._interlude, self._rates
             )
         except (Timeout, PlatformError) as error:
-            left = [each for each in due if not self._has_ended(each)]
+            unfinished = [each for each in due if not self._has_ended(each)]
             if isinstance(error, OwnTrouble):
-                return not left or self._finish(chosen, left)
-            if not left:
+                return not unfinished or self._finish(chosen, unfinished)
+            if not unfinished:
                 self._progress(f"{chosen.name}: after the last round: {error}")
-            elif isinstance(error, FalseStart) and len(left[0].false_starts) < verdicts.TIMING_REPEATS:
-                self._progress(f"{chosen.name}: round {left[0].round} starts again with new clients: {error}")
-                return self._finish(chosen, [set_aside(self.folder, left[0], error), *left[1:]])
+            elif isinstance(error, FalseStart) and len(unfinished[0].false_starts) < verdicts.TIMING_REPEATS:
+                self._progress(f"{chosen.name}: round {unfinished[0].round} starts again with new clients: {error}")
+                return self._finish(chosen, [set_aside(self.folder, unfinished[0], error), *unfinished[1:]])
             elif isinstance(error, FalseStart) and error.slowness:
-                set_aside(self.folder, left[0], error)
+                set_aside(self.folder, unfinished[0], error)
                 self._stop(f"{TOO_SMALL} (work took {error.slowness:.1f} times as long)")
             else:
-                self._ended_early(chosen, left[0], str(error))
-                if isinstance(error, FailedBaseline) and not left[0].repeats:
-                    self._unwell_in = chosen.name
+                self._ended_early(chosen, unfinished[0], str(error))
+                if isinstance(error, FailedBaseline) and not unfinished[0].repeats:
+                    self._failed_baseline_in = chosen.name
             return False
         return True
 
     def _has_ended(self, planned: PlannedRound) -> bool:
-        return (self.folder / planned.folder / "round.json").exists()
+        return round_facts.exists(self.folder / planned.folder)
 
     def _stop(self, cause: str) -> None:
         """End the load and drop the remaining rounds from the plan. Finished rounds keep their verdicts."""
@@ -345,10 +347,22 @@ class Session:
         folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
         write_round(self.folder, ended, chosen, health_check.not_begun(self._target, folder), ended_early=why)
-        events = read_events(folder / "timeline.jsonl")
+        events = read_events(folder / TIMELINE)
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
+
+
+def _recorded_options(options: Options, folder: Path | None, chosen: list[str], possible: list[str]) -> dict[str, Any]:
+    """Return the `options` of run.json. `possible` are those of the `chosen` experiments that can run here."""
+    recorded = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
+    flags = ("confirm", "slow_machine", "deletes_data", "if_possible")
+    recorded |= {name: True for name in flags if getattr(options, name)}
+    if folder and folder.name.endswith(reruns.AGAIN):
+        recorded["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
+    if options.needs_all:
+        recorded[ASKED_FOR] = chosen
+    return recorded | {"experiments": possible}
 
 
 def _can_repeat(chosen: Experiment) -> bool:
@@ -362,15 +376,17 @@ def _rates(
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
-    found, load = default_load.of(target, loses_a_node), options.load
+    chosen, load = default_load.of(target, loses_a_node), options.load
     if options.baseline_rates:
         baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
-        found, load = rates.like(baseline, found), load or rates.share_in(baseline)
+        chosen, load = rates.like(baseline, chosen), load or rates.share_in(baseline)
     if load is not None:
         number, is_share = rates.read_load(load)
-        most = capacity.measured(target, progress) if is_share else None
-        found = found.under(rates.share_of(most, number) if most else number, most)
-    progress(found.summary)
+        measured_capacity = capacity.measured(target, progress) if is_share else None
+        chosen = chosen.under(
+            rates.share_of(measured_capacity, number) if measured_capacity else number, measured_capacity
+        )
+    progress(chosen.summary)
     if load is not None and own_locustfile():
         progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
-    return found
+    return chosen

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import datetime
 import itertools
-import json
 import os
 import platform
 import re
@@ -15,7 +14,7 @@ import sys
 import time
 from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 import psutil
@@ -23,7 +22,9 @@ import psutil
 from chaosblink import __version__
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
+from chaosblink.recording import run_facts
 from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS
+from chaosblink.recording.run_facts import RunFacts
 from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
 from chaosblink.system.environment import SUMMARY_FOLLOWS
@@ -39,6 +40,7 @@ REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
 _VERDICT_FILE = "CHAOSBLINK_VERDICT_FILE"
+"""The environment variable that names a file for one line with the verdict and the report."""
 FIRST_RUN = "chaosblink.first_run"
 """The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
@@ -73,11 +75,11 @@ def check_parent() -> None:
         )
 
 
-def place(kind: str) -> Path:
+def place(suffix: str) -> Path:
     """Create an empty folder that no other run can get, and return it.
 
-    Its name ends with `kind`, such as `local` or `local-conformance`. A number follows if another run took that name in
-    the same second.
+    Its name ends with `suffix`, such as `local` or `local-conformance`. A number follows if another run took that name
+    in the same second.
     """
     runs, named = parent(), f"{datetime.datetime.now():%Y%m%d-%H%M%S}"
     if names.in_pod():
@@ -85,7 +87,7 @@ def place(kind: str) -> Path:
     try:
         runs.mkdir(parents=True, exist_ok=True)
         ends = itertools.chain([""], (f"-{number}" for number in itertools.count(2)))
-        return next(filter(_claimed, (runs / f"{named}-{kind}{end}" for end in ends)))
+        return next(filter(_claimed, (runs / f"{named}-{suffix}{end}" for end in ends)))
     except OSError as error:
         raise text_files.unwritten(runs, error) from None
 
@@ -139,7 +141,7 @@ def create(
         **target.facts(),
     }
     content["versions"] = versions or content["versions"]
-    text_files.write_text(run / "run.json", json.dumps(content | (facts or {}), indent=1))
+    run_facts.write(run, cast(RunFacts, content | (facts or {})))
     return run
 
 
@@ -195,11 +197,11 @@ def _client_libraries() -> dict[str, str]:
     """Return the versions of the libraries for HTTP and for every store that is installed."""
     from chaosblink.clients import stores
 
-    libraries, found = set(_HTTP_LIBRARIES), {}
+    libraries, versions = set(_HTTP_LIBRARIES), {}
     for name in stores.names():
         with contextlib.suppress(PlatformError):  # a broken store must not stop the runs on others
             libraries.update((stores.kind(name) or stores.Store).libraries)
     for library in sorted(libraries):
         with contextlib.suppress(metadata.PackageNotFoundError):
-            found[f"library {library}"] = metadata.version(library)
-    return found
+            versions[f"library {library}"] = metadata.version(library)
+    return versions

@@ -86,13 +86,14 @@ def is_signed(run: Path) -> bool:
     return any(os.path.lexists(run / name) for name in (STATEMENT, SIGNATURE))
 
 
-def _is_night(folder: Path) -> bool:
+def is_night(folder: Path) -> bool:
+    """Return whether a folder is that of a night, which holds several runs."""
     return os.path.lexists(folder / _NIGHT)
 
 
 def sealed(run: Path) -> Path | None:
     """Return the folder whose signature covers this one: itself, or a night around it."""
-    return next(filter(is_signed, (run, *filter(_is_night, run.resolve().parents))), None)
+    return next(filter(is_signed, (run, *filter(is_night, run.resolve().parents))), None)
 
 
 def check_unsigned(run: Path) -> None:

@@ -19,6 +19,7 @@ from xml.etree import ElementTree
 from blinkchamber.local.bring_up import down
 from blinkchamber.local.target import state_of
 from chaosblink.judgement import verdicts
+from chaosblink.recording.files import VERDICTS
 from chaosblink.recording.verdicts import StoredFact
 from chaosblink.system.environment import for_tools
 from chaosblink.system.interrupts import undisturbed
@@ -160,7 +161,7 @@ def _tampered(defect: Defect, seed: int, folder: Path) -> Result:
     shutil.copytree(sound, folder)
     with copied((), Path(f"{folder}.log")) as copy:
         recorded = next(folder.glob("*/round-*"))
-        (folder / "verdicts.json").unlink()
+        (folder / VERDICTS).unlink()
         if copy.run("sh", "-ec", f'cd "$ROUND"\n{defect.tamper}', ROUND=str(recorded)):
             return "not run", "the defect's command failed"
         copy.run("chaosblink", "report", str(folder))
@@ -179,7 +180,7 @@ def _tested(defect: Defect, folder: Path) -> Result:
 
 def result(defect: Defect, run: Path) -> Result:
     """Return a run's verdict on the promise that the defect must break; no other verdict counts."""
-    judged = verdicts.read_verdicts(run) if (run / "verdicts.json").exists() else []
+    judged = verdicts.read_verdicts(run) if (run / VERDICTS).exists() else []
     found: list[Result] = [
         (each.verdict, each.why, *each.facts) for each in judged if each.promise.partition("[")[0] == defect.breaks
     ]

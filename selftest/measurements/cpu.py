@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import subprocess
 import tempfile
-import threading
 import time
 from collections import Counter
 from pathlib import Path
@@ -76,7 +75,7 @@ def main(name: str, program: str, rounds: int, idle_s: int) -> None:
     target = open_target(name)
     sampler = sampler_of(target)
     before = sample(target, sampler)
-    threading.Event().wait(idle_s)  # the measurement itself
+    time.sleep(idle_s)  # the measurement itself
     idle = percent([(before, sample(target, sampler))])
     with tempfile.TemporaryDirectory() as folder:
         command = [program, "run", "--name", name, "--experiment", EXPERIMENT, "--rounds", str(rounds)]
@@ -84,7 +83,7 @@ def main(name: str, program: str, rounds: int, idle_s: int) -> None:
         with output.open("w") as log, subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as run:
             while run.poll() is None:
                 samples.append(sample(target, sampler, run.pid))
-                threading.Event().wait(EVERY_S)
+                time.sleep(EVERY_S)
         said = output.read_text().partition(", folder ")[2].partition("\n")[0]
         timelines = sorted(Path(said).glob("*/round-*/timeline.jsonl")) if said else []
         if not timelines:

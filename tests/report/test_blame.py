@@ -1,4 +1,4 @@
-"""The blame timeline from events and operations whose times are known."""
+"""The stages of a recovery, from events and operations whose times are known."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.stages import Blame, blame
+from chaosblink.judgement.impact.stages import Recovery, recovery_of
 
 MS = 1_000_000
 T0 = 10_000 * MS
@@ -34,8 +34,8 @@ BEFORE = [
 ]
 
 
-def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "postgresql-1") -> Blame:
-    """The blame of a round with these events and one fresh connection every 100 ms from 2 s after t0."""
+def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "postgresql-1") -> Recovery:
+    """The recovery of a round with these events and one fresh connection every 100 ms from 2 s after t0."""
     bitten: dict[str, Any] = {"event": "bitten", "victims": ["postgresql-0"]}
     ordered = sorted([*BEFORE, Event(T0, "fault", bitten), *events], key=lambda event: event.at)
     starts = range(T0 + 2000 * MS, T0 + 6000 * MS, 100 * MS)
@@ -44,12 +44,12 @@ def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "
     ]
     settings = {"component": "postgresql", "selector": "postgresql/primary", "victims": ["postgresql-0"]}
     recorded = Round("postgresql-primary-kill", 1, Path("round-01"), settings, operations, ordered)
-    found = blame(recorded, login_ms)
+    found = recovery_of(recorded, login_ms)
     assert found is not None
     return found
 
 
-def times(found: Blame) -> list[float | None]:
+def times(found: Recovery) -> list[float | None]:
     """Milliseconds of the stages."""
     return [stage.ms for stage in found.stages]
 
@@ -73,6 +73,6 @@ def test_a_victim_that_never_stopped_leading_is_no_new_leader() -> None:
     assert times(found) == [None, None, None, 5200.0]
 
 
-def test_without_t0_there_is_no_blame() -> None:
+def test_without_t0_there_are_no_stages() -> None:
     recorded = Round("postgresql-primary-kill", 1, Path("round-01"))
-    assert blame(recorded, None) is None
+    assert recovery_of(recorded, None) is None

@@ -7,11 +7,11 @@ import pytest
 
 from chaosblink.history import Event, write_lines
 from chaosblink.report.diagnosis import clues
-from chaosblink.report.diagnosis.explanation import Spent
+from chaosblink.report.diagnosis.explanation import OutageStage
 from chaosblink.report.rounds.figures import figures
 from tests.support.synthetic_history import T0, a_round, around
 
-STAGE = Spent("leader", 0, 50_000, "until a standby led", unexplained=True)
+STAGE = OutageStage("leader", 0, 50_000, "until a standby led", unexplained=True)
 
 
 @pytest.fixture

@@ -204,7 +204,7 @@ def test_an_identity_node_that_restarts_is_not_called_a_leader():
     events = [Event(T0 + at * SECOND, "role", role) for (at, _), role in zip(said, roles, strict=True)]
     events.insert(1, Event(T0, "fault", {"event": "bitten", "proof": proof}))
     found = figures(Round("identity-node-kill", 1, Path("round-01"), {"component": "identity"}, [], events))
-    assert (found.only_restarted, found.blame.stage("new leader").ms) == (False, None)
+    assert (found.only_restarted, found.recovery.stage("new leader").ms) == (False, None)
 
 
 def test_a_platform_that_others_installed_is_not_said_to_run_our_scripts(tmp_path):

@@ -15,7 +15,7 @@ from chaosblink.judgement import promises, reruns
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.deciding import known, outcome_rules
-from chaosblink.judgement.deciding.outcome_rules import EXCUSES, FAILING, Consequence, Decision, RuleInput
+from chaosblink.judgement.deciding.outcome_rules import EXCUSES, FAILING, Consequence, ExitDecision, RuleInput
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.judgement.verdicts import MACHINE_CARRIES, verdicts_of
@@ -68,7 +68,7 @@ class Outcome:
     """How a run ended. Verdicts are named by their `key`, and `code` is 0 exactly if none is `failing`."""
 
     grounds: Grounds
-    decision: Decision
+    decision: ExitDecision
 
     @property
     def code(self) -> int:

@@ -1,6 +1,7 @@
 """The rules that turn a run's verdicts into its exit code and headline (docs/guides/ci.md).
 
-They read no file and word no sentence. In each list, the first rule that applies decides.
+They read no file and word no sentence. Each verdict is a `RuleInput`, and gets the first
+`Consequence` that applies to it.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ EXCUSES = (Consequence.LATE_TIME_ACCEPTED, Consequence.PASSED_AGAIN, Consequence
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
+class ExitDecision:
     """A run's exit code and headline, and the consequence of each of its verdicts."""
 
     code: int
@@ -70,7 +71,9 @@ class Decision:
     nothing_judged: bool
 
 
-def decide(cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False) -> Decision:
+def decide(
+    cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False
+) -> ExitDecision:
     """Decide a run."""
     consequences = _with_tests_excused(cases, [_consequence(case, slow_machine) for case in cases])
     too_slow = Consequence.MACHINE_TOO_SLOW in consequences
@@ -78,7 +81,7 @@ def decide(cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, s
     if nothing_judged and not too_slow:
         failures = [*failures, RunFailure(id="", sentence="", why="")]  # `Outcome` names it
     failing = [case for case, consequence in zip(cases, consequences, strict=True) if consequence in FAILING]
-    return Decision(
+    return ExitDecision(
         code=_exit_code(failing, failures, too_slow),
         word=headline(_verdicts(cases, failures), too_slow),
         consequences=consequences,

@@ -1,4 +1,8 @@
-"""Measures one round: the outage of each path, the losses of each store, and how its users were served."""
+"""Measures one round for the report: the outage of each path, the losses of each store, and how users were served.
+
+A path is one measuring client, such as `postgresql/fresh` or `login`; the user's own applications begin with
+OWN_PATH. A store is one replicated database. `t0` is the moment at which the fault took effect.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +21,10 @@ from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import LockedOut, Served, locked_out, people, served
-from chaosblink.judgement.impact.stages import Blame, blame, has_leader
+from chaosblink.judgement.impact.stages import Recovery, has_leader, recovery_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.recording.clients import gathered
-from chaosblink.recording.files import LOAD, read_object
+from chaosblink.recording.files import JOURNAL, LOAD, read_object
 from chaosblink.recording.stock_writes import not_looked_for
 
 KindsOfWrites = Callable[[Round], tuple[dict[str, Tally], bool]]
@@ -56,6 +60,15 @@ class StoreFigures:
     """How many of the lost writes were those of our direct writer."""
 
 
+class PathError(NamedTuple):
+    """How many operations of a path went wrong alike."""
+
+    path: str
+    outcome: str
+    reason: str
+    operations: int
+
+
 class Total(NamedTuple):
     """The sum of several `StoreFigures`. A store that was not read adds only to `acknowledged`."""
 
@@ -81,15 +94,19 @@ class MeasuredRound:
     """Which files cannot be used."""
     paths: list[PathFigures]
     stores: list[StoreFigures]
-    blame: Blame | None
+    recovery: Recovery | None
     logins: Logins | None
     redundant_ms: float | None
-    errors: list[tuple[str, str, str, int]]
-    """Path, outcome, reason and count, the most frequent first."""
+    """How long it took until every server was back."""
+    errors: list[PathError]
+    """The most frequent comes first."""
     disturbed: str
+    """How our own clients fell behind; empty if they did not."""
     residue: list[str]
+    """What the fault left behind after its undo."""
     machine: Machine | None = None
     only_restarted: bool = False
+    """Whether the old leader came back before any other took over."""
     _: KW_ONLY
     kinds_of_writes: dict[str, Tally] = field(default_factory=dict)
     only_confirmed: bool = False
@@ -109,7 +126,7 @@ class MeasuredRound:
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
         outages = [one.outage for one in self.paths if one.focus and one.outage]
-        return max((float("inf") if found.whole_ms is None else found.whole_ms for found in outages), default=-1.0)
+        return max((float("inf") if outage.whole_ms is None else outage.whole_ms for outage in outages), default=-1.0)
 
 
 def has_a_store(rounds: Sequence[MeasuredRound]) -> bool:
@@ -119,14 +136,14 @@ def has_a_store(rounds: Sequence[MeasuredRound]) -> bool:
 
 def sent(recorded: Round) -> dict[str, float]:
     """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
-    found: dict[str, float] = {}
+    rates: dict[str, float] = {}
     for path, client in recorded.clients.items():
         source = "to your paths" if path.startswith(OWN_PATH) else ""
         source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
         starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
         if source and starts and starts[-1] > starts[0]:
-            found[source] = found.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
-    return found
+            rates[source] = rates.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+    return rates
 
 
 def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> MeasuredRound:
@@ -136,16 +153,16 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
     operations = [*shown.operations, *(load.operations if load else ())]
     errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
     redundant_ms, (kinds_of_writes, only_confirmed) = recorded.settings.get("redundant_ms"), kinds(recorded)
-    found = MeasuredRound(
+    without_fault = MeasuredRound(
         recorded=shown,
         journal=journal,
         missing=missing,
         paths=sorted(paths, key=lambda one: (not one.focus, one.path == "login", one.path)),
         stores=_stores(recorded),
-        blame=None,
+        recovery=None,
         logins=None,
         redundant_ms=float(redundant_ms) if isinstance(redundant_ms, int | float) else None,
-        errors=[(*kind, count) for kind, count in errors.most_common()],
+        errors=[PathError(*error, count) for error, count in errors.most_common()],
         disturbed=lateness(recorded),
         residue=[str(one) for one in recorded.settings.get("residue") or []],
         kinds_of_writes=kinds_of_writes,
@@ -155,13 +172,15 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
         not_looked_for=not_looked_for(recorded.applications),
     )
     if (t0 := recorded.t0) is None:
-        return found
-    up = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
+        return without_fault
+    logins_back_at = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
     libraries = {op.path for op in recorded.applications} & recorded.clients.keys()
     is_maintenance = maintenance.facts(recorded)  # which has no single failover
     return replace(
-        found,
-        blame=None if is_maintenance else blame(recorded, None if up is None else (up - t0) / 1e6),
+        without_fault,
+        recovery=None
+        if is_maintenance
+        else recovery_of(recorded, None if logins_back_at is None else (logins_back_at - t0) / 1e6),
         logins=logins(recorded),
         machine=measured(recorded),
         only_restarted=has_leader(recorded) and only_restarted(recorded),
@@ -182,7 +201,7 @@ def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
     except (KeyError, TypeError) as error:
         problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
         recorded = replace(recorded, load=None)
-    journal = read_object(recorded.folder / "journal.json", problems) if recorded.settings.get("toolkit", True) else {}
+    journal = read_object(recorded.folder / JOURNAL, problems) if recorded.settings.get("toolkit", True) else {}
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
@@ -226,13 +245,13 @@ def _stores(recorded: Round) -> list[StoreFigures]:
     writes: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
     for one in recorded.written:
         writes.get(store_of(one.path), []).append(one)
-    return [_store(recorded, store, mine) for store, mine in writes.items()]
+    return [_store(recorded, store, own) for store, own in writes.items()]
 
 
-def _store(recorded: Round, store: str, mine: list[Operation]) -> StoreFigures:
-    acknowledged = sum(one.outcome == "ok" for one in mine)
+def _store(recorded: Round, store: str, writes: list[Operation]) -> StoreFigures:
+    acknowledged = sum(one.outcome == "ok" for one in writes)
     reads = [read for read in recorded.final_reads if read.store == store]
-    copies = durability(mine, reads, store)
+    copies = durability(writes, reads, store)
     if not any(copy.role in LEADERS for copy in copies):
         reasons = [read.why or "incomplete" for read in reads if not read.complete]
         return StoreFigures(store, acknowledged, None, None, None, "; ".join(reasons) or "no final read of a leader")
@@ -240,6 +259,6 @@ def _store(recorded: Round, store: str, mine: list[Operation]) -> StoreFigures:
         (len(copy.lost + copy.lost_plain), len(copy.phantoms + copy.unwritten), len(copy.duplicates)) for copy in copies
     ]
     lost, phantom, duplicate = (max(column) for column in zip(*counts, strict=True))
-    wrong = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
+    unread = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
     directly = max(copy.ways.get(DIRECTLY, 0) for copy in copies)
-    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(wrong), directly)
+    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(unread), directly)

@@ -1,4 +1,7 @@
-"""Measures how a round's clients and people were served before, during and after its fault."""
+"""Measures how a round's clients and people were served before, during and after its fault.
+
+The people are Locust's simulated users, who arrive at a rate, log in, and retry until they get in or give up.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ from chaosblink.recording.traits import traits_of
 
 SLOW, FAILING = "stayed slow", "kept failing"
 DELAYED = "delayed"
+"""The outcome of a person who got in only by retrying, or after the limit for a request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +31,7 @@ class Served:
     """One round. `worse` has SLOW or FAILING for each client that did not return to normal service."""
 
     users: dict[str, dict[str, Phase]] = field(default_factory=dict)
+    """For each client that stands for users, its figures `before`, `during` and `after` the fault."""
     locust: Logins | None = None
     worse: dict[str, str] = field(default_factory=dict)
     aided: list[str] = field(default_factory=list)
@@ -41,20 +46,22 @@ class Served:
 
 def served(recorded: Round) -> Served:
     """Return how a round's clients were served; nothing if its fault was not recorded."""
-    if recorded.t0 is None:
+    if (t0 := recorded.t0) is None:
         return Served()
     clients, begun = recorded.clients.values(), fault_begun(recorded)
-    calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
-    worse = {each.path: fact.what for each in clients if (fact := abnormal(each, begun, calm))}
+    calm = calm_since(clients, max(t0, recorded.reverted or 0))
+    worse = dict.fromkeys(still_failing(recorded), FAILING)
+    for client in clients:
+        if fact := abnormal(client, begun, calm):
+            worse[client.path] = SLOW if fact.what is What.STAYED_SLOW else FAILING
     return Served(
-        {path: found for path in (LOGIN, LOCUST, OWN_LOAD) if (found := phases(recorded, path))},
-        logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
-        dict.fromkeys(still_failing(recorded), FAILING)
-        | {path: SLOW if what is What.STAYED_SLOW else FAILING for path, what in worse.items()},
-        [each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
-        _hit_a_majority(recorded),
-        [outage_of(each, recorded.t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
-        _slowest_login_ms(recorded),
+        users={path: by_phase for path in (LOGIN, LOCUST, OWN_LOAD) if (by_phase := phases(recorded, path))},
+        locust=logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
+        worse=worse,
+        aided=[each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
+        needs_victims=_hit_a_majority(recorded),
+        login_outages=[outage_of(each, t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
+        slowest_login_ms=_slowest_login_ms(recorded),
     )
 
 

@@ -1,4 +1,8 @@
-"""Times the steps of a round's recovery, from the fault to the next login."""
+"""Times the steps of a round's recovery: the loss is noticed, a new leader leads, the proxy follows, logins succeed.
+
+The times come from the observer, which keeps asking each server for its own role (`role` events) and for the leader
+that it sees (`view` events). `t0` is the moment at which the fault took effect.
+"""
 
 from __future__ import annotations
 
@@ -17,20 +21,23 @@ NO_LEADER = "no leader"
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """One step of a recovery: milliseconds after t0 (None = not seen), who did it, and the bracket's width in ms."""
+    """One step of a recovery. `ms` counts from the fault, and is None if the step was not seen."""
 
     name: str
     ms: float | None
     who: str = ""
+    """The server on which it was seen."""
     bracket_ms: float = 0.0
+    """The time between the observer's question and the answer, which limits the precision of `ms`."""
 
 
 @dataclass(frozen=True, slots=True)
-class Blame:
-    """The four stages of one round, and the leadership's outcome: a word of checkers/failover.py, or NO_LEADER."""
+class Recovery:
+    """The four stages of one round's recovery."""
 
     stages: tuple[Stage, ...]
     kind: str = ""
+    """What became of the leadership: a word of checkers/failover.py, or NO_LEADER."""
 
     def stage(self, name: str) -> Stage:
         """Return the stage by name."""
@@ -47,7 +54,7 @@ class Blame:
         return "not seen" if self.expects(stage) else NO_LEADER
 
 
-def blame(recorded: Round, login_ms: float | None) -> Blame | None:
+def recovery_of(recorded: Round, login_ms: float | None) -> Recovery | None:
     """Return a round's stages; None without a t0. `login_ms` is the time from t0 until logins stay up.
 
     A server's answer counts from the moment at which it was asked.
@@ -64,7 +71,7 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
         noticed = leader
     follows = _first_fresh_success(recorded, _when(leader)) if leader else None
     kind = "not visible" if ENDPOINT in recorded.proof else changes.kind
-    return Blame(
+    return Recovery(
         (
             _from_event("noticed", noticed, t0),
             _from_event("new leader", leader, t0),

@@ -19,23 +19,23 @@ ADDRESS = (
 )
 
 
-def left_behind(broken: Verdict, judged: Sequence[Verdict], one: RoundFigures) -> Outage | None:
+def left_behind(broken: Verdict, verdicts: Sequence[Verdict], one: RoundFigures) -> Outage | None:
     """Return the outage of the broken promise's path, if that clearly outlasted the store's own."""
-    store = downtimes(of_servers(judged), [one])[0]
+    store = downtimes(of_servers(verdicts), [one])[0]
     is_late = store.verdict == FAIL and not store.in_time
-    if not (away := store.worst) or not away.complete or is_late or away.outage.path.startswith(OWN_PATH):
+    if not (longest := store.worst) or not longest.complete or is_late or longest.outage.path.startswith(OWN_PATH):
         return None
     own = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
     outages = (path.outage for path in one.paths if path.path in own and path.outage)
-    return next((each for each in outages if each.whole_at_least_ms >= away.ms + BRIEF_MS), None)
+    return next((each for each in outages if each.whole_at_least_ms >= longest.ms + BRIEF_MS), None)
 
 
-def both_times(outage: Outage, judged: Sequence[Verdict], one: RoundFigures) -> str:
+def both_times(outage: Outage, verdicts: Sequence[Verdict], one: RoundFigures) -> str:
     """Say when the store was back, and for how long the application was not."""
-    away = downtimes(of_servers(judged), [one])[0].worst
-    assert away is not None
-    store = class_of(store_of(away.outage.path).partition("-")[0]).title
-    back = f"took writes again after {seconds(away.ms)}" if away.ms else "kept taking writes"
+    longest = downtimes(of_servers(verdicts), [one])[0].worst
+    assert longest is not None
+    store = class_of(store_of(longest.outage.path).partition("-")[0]).title
+    back = f"took writes again after {seconds(longest.ms)}" if longest.ms else "kept taking writes"
     down = "was still down after" if outage.whole_ms is None else "was down for"
     name = store_of(outage.path).removeprefix(OWN_PATH)
     return f"{store} {back}, but your application ({name}) {down} {seconds(outage.whole_at_least_ms)}."

@@ -57,7 +57,7 @@ def alike(more: int) -> str:
 
 def not_kept(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> list[Broken]:
     """Return the verdicts that were not kept, the most urgent first. `about_data` has the ids of such promises."""
-    found = [
+    broken = [
         Broken(
             experiment=verdict.experiment,
             promise=verdict.promise,
@@ -72,7 +72,7 @@ def not_kept(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> l
         for verdict in verdicts
         if verdict.verdict in NOT_KEPT and not (is_skipped_test(verdict) or verdict.measured.follows_promises)
     ]
-    return sorted(found, key=urgency)
+    return sorted(broken, key=urgency)
 
 
 def with_one_cause(broken: list[Broken], promised: list[Verdict]) -> list[Broken]:

@@ -1,7 +1,7 @@
-"""Turns a fault's broken promises into findings: what happened, why, and what to do.
+"""Diagnoses a fault's broken promises: what happened, why, and what to do.
 
-Promises that break together share one finding: about the data, the service, leader changes, or a missing server.
-A cause is named only if the round has recorded it.
+Promises that break together share one diagnosis: about the data, the service, leader changes, or a missing server.
+Each is told from its worst round. A cause is named only if that round has recorded it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.diagnosis import application, clues, harms
-from chaosblink.report.diagnosis.explanation import PRICE, Spent, divided, explained
+from chaosblink.report.diagnosis.explanation import PRICE, OutageStage, divided, explained
 from chaosblink.report.diagnosis.likely_settings import advice_for, deciding_rounds
 from chaosblink.report.rounds.figures import RoundFigures
 
@@ -68,37 +68,37 @@ class Diagnosis:
         return [(label, text) for label, text in labelled.items() if text]
 
 
-def diagnose(settings: Any, judged: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
+def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
     """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
-    found, left = [], [each for each in judged if each.verdict == FAIL]
+    diagnoses, undiagnosed = [], [each for each in verdicts if each.verdict == FAIL]
     for checkers, explain in _TOPICS:
-        broken = [each for name in checkers for each in left if each.checker == name]
+        broken = [each for name in checkers for each in undiagnosed if each.checker == name]
         if not broken or not rounds:
             continue
         one, covered = _worst_round(broken[0], rounds), list(broken)
         if checkers is harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
-            covered += [each for each in left if each.checker in harms.LEADERS]
-        left = [each for each in left if each not in covered]
-        told = explain(broken[0], one, downtimes(judged, [one])[0])
+            covered += [each for each in undiagnosed if each.checker in harms.LEADERS]
+        undiagnosed = [each for each in undiagnosed if each not in covered]
+        diagnosis = explain(broken[0], one, downtimes(verdicts, [one])[0])
         if checkers is harms.SERVICE:
-            told = _with_dead_servers(_with_other_clients(told, broken[0], judged, one), one)
+            diagnosis = _with_dead_servers(_with_other_clients(diagnosis, broken[0], verdicts, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         likely = advice_for(settings, broken, rounds)
         advice = [each.parts if isinstance(each, Likely) else _cause_and_fix(each) for each in likely]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
-        found.append(
+        diagnoses.append(
             replace(
-                told,
+                diagnosis,
                 headline=headline,
-                happened=which + told.happened,
-                causes=[cause for cause, *_ in advice] + told.causes,
-                fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
+                happened=which + diagnosis.happened,
+                causes=[cause for cause, *_ in advice] + diagnosis.causes,
+                fixes=[fix for _, *fixes in advice for fix in fixes] + diagnosis.fixes,
                 also=also if covered == broken else [*also, "the old leader kept leading"],
                 likely_settings=[*map(str, likely)],
                 promises=[each.promise for each in covered],
             )
         )
-    return found
+    return diagnoses
 
 
 def _cause_and_fix(advice: str) -> list[str]:
@@ -116,10 +116,10 @@ def _worst_round(broken: Verdict, rounds: Sequence[RoundFigures]) -> RoundFigure
 def _data(broken: Verdict, one: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
     stores = one.recorded.stores(broken.terms.stores or "all")
     happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
-    both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
-    fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if both else []
-    if both:
-        happened.append(f"There were two leaders: {both.old} and {both.new} both led for {both.duration}.")
+    overlap = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
+    fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if overlap else []
+    if overlap:
+        happened.append(f"There were two leaders: {overlap.old} and {overlap.new} both led for {overlap.duration}.")
     if happened:
         step = "Check that a write is acknowledged only after a second server has stored it."
     else:
@@ -127,10 +127,11 @@ def _data(broken: Verdict, one: RoundFigures, _downtime: Downtime[RoundFigures])
     if not happened and broken.checker not in harms.READS:
         happened = _reason(broken, one)
     evidence = _file(one, LOST_WRITES, WALL_EVENTS)
-    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
+    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(overlap))
 
 
 def _service(broken: Verdict, one: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
+    """Diagnose an outage: divide it into stages, and name the causes and remedies that the round supports."""
     explanation, stages = explained(downtime)
     is_single_point = broken.checker == CHECKER
     if in_time := _in_time(broken, downtime):
@@ -147,6 +148,7 @@ def _service(broken: Verdict, one: RoundFigures, downtime: Downtime[RoundFigures
     is_about_logins = broken.checker == "logins" or LOGIN in broken.terms.paths
     logins = one.evidence.logins if is_about_logins else None
     changes, next_step = (logins.causes, logins.next_step) if logins and not is_single_point else ([], "")
+    # A line of a log is quoted only if nothing else accounts for the outage.
     if accounted:
         logged = ""
     elif logins and not (stages or changes or in_time):
@@ -170,24 +172,26 @@ def _in_time(broken: Verdict, downtime: Downtime[RoundFigures]) -> bool:
     return downtime.in_time and broken.checker != CHECKER
 
 
-def _with_other_clients(told: Diagnosis, broken: Verdict, judged: Sequence[Verdict], one: RoundFigures) -> Diagnosis:
+def _with_other_clients(
+    diagnosis: Diagnosis, broken: Verdict, verdicts: Sequence[Verdict], one: RoundFigures
+) -> Diagnosis:
     """Say if our own writes were quicker. If only the application never returned, the servers explain nothing."""
-    if not (outage := application.left_behind(broken, judged, one)):
-        quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(judged, [one])[0]) else []
-        return replace(told, happened=[*told.happened, *quick])
-    times = application.both_times(outage, judged, one)
+    if not (outage := application.left_behind(broken, verdicts, one)):
+        quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(verdicts, [one])[0]) else []
+        return replace(diagnosis, happened=[*diagnosis.happened, *quick])
+    times = application.both_times(outage, verdicts, one)
     if outage.whole_ms is not None:
-        return replace(told, happened=[times, *told.happened])
+        return replace(diagnosis, happened=[times, *diagnosis.happened])
     happened = [times, *_failed_requests(broken, one, ())]
-    return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=told.evidence)
+    return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=diagnosis.evidence)
 
 
-def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
+def _with_dead_servers(diagnosis: Diagnosis, one: RoundFigures) -> Diagnosis:
     if not (dead := names(one.evidence.dead)):
-        return told
+        return diagnosis
     return replace(
-        told,
-        causes=[f"{dead} stopped running, although the fault hit another server.", *told.causes],
+        diagnosis,
+        causes=[f"{dead} stopped running, although the fault hit another server.", *diagnosis.causes],
         next_step=f"Read the last log lines of {dead}. A process must survive a lost connection, or be restarted.",
     )
 
@@ -218,6 +222,7 @@ _TOPICS = (
     (harms.LEADERS, _leader_changes),
     (harms.SERVERS, _missing_server),
 )
+"""The checkers whose promises share a diagnosis, and the function that makes it, the most urgent first."""
 
 
 def _reason(broken: Verdict, one: RoundFigures) -> list[str]:
@@ -226,24 +231,26 @@ def _reason(broken: Verdict, one: RoundFigures) -> list[str]:
     return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
 
 
-def _failed_requests(broken: Verdict, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
+def _failed_requests(broken: Verdict, one: RoundFigures, stages: Sequence[OutageStage]) -> Iterator[str]:
     """Yield the clients' most frequent error, preferably from the time that nothing else explains."""
     unexplained = [each for each in stages if each.unexplained]
-    said = Counter(text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms)
-    if said:
-        yield f'Clients were told "{said.most_common(1)[0][0]}".'
+    frequency = Counter(
+        text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms
+    )
+    if frequency:
+        yield f'Clients were told "{frequency.most_common(1)[0][0]}".'
         return
     paths = [one.recorded.named(path) for path in broken.terms.paths]
     quotes = {text for _, text in one.evidence.errors}
     for path, _, reason, count in one.errors:
         if reason and (LOGIN if path == LOCUST else path) in paths:
-            said[reason] += count
-    for reason, count in said.most_common(1):
+            frequency[reason] += count
+    for reason, count in frequency.most_common(1):
         errors = Errors(count, reason, reason if reason in quotes else "")
-        yield f"Of {said.total():,} failed requests, {errors.worded(plain=True)}."
+        yield f"Of {frequency.total():,} failed requests, {errors.worded(plain=True)}."
 
 
-def _shorter_waits(stages: Sequence[Spent]) -> Iterator[str]:
+def _shorter_waits(stages: Sequence[OutageStage]) -> Iterator[str]:
     """Yield the advice to lower the settings that account for the longest stage, if any do."""
     if (longest := max(stages, key=lambda each: each.ms, default=None)) and longest.settings:
         yield f"Lower {' or '.join(f'`{name}`' for name in longest.settings)}."
@@ -251,7 +258,7 @@ def _shorter_waits(stages: Sequence[Spent]) -> Iterator[str]:
         yield PRICE
 
 
-def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: bool) -> str:
+def _where_to_look(one: RoundFigures, stages: Sequence[OutageStage], is_single_point: bool) -> str:
     course, victims = one.course, names(victims_of(one.recorded))
     replaced = course.leader_ms is not None and course.leader_ms < (course.undone_ms or float("inf"))
     if one.maintenance:

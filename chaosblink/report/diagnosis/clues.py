@@ -1,6 +1,7 @@
-"""Quotes what the servers said during an unexplained outage, or while a server stayed out of service.
+"""Quotes what the servers logged during an unexplained outage, or while a server stayed out of service.
 
-It knows the usual formats of logs, and quotes the most severe line that no log has in normal service.
+It parses the usual formats of logs, and quotes the most severe line that no server logs in normal service. Times are
+ms after the fault. From `calm_ms` on, service was normal again.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.round_folder import load
-from chaosblink.report.diagnosis.explanation import Spent
+from chaosblink.report.diagnosis.explanation import OutageStage
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.turnover import FailedLogins
 
@@ -72,14 +73,16 @@ class _Warning:
     severity: int = 1
 
 
-def of_outage(one: RoundFigures, stages: Sequence[Spent]) -> list[str]:
+def of_outage(one: RoundFigures, stages: Sequence[OutageStage]) -> list[str]:
     """Return sentences about the longest unexplained stage of a round's outage; none if it has no such stage."""
     stage = max((each for each in stages if each.unexplained), key=lambda each: each.ms, default=None)
     if stage is None:
         return []
     when = f"in the unexplained time of round {one.recorded.number}"
-    errors = Counter(said for ms, said in one.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
-    answered = [f'The most frequent error {when} ({count:,} x) was "{said}".' for said, count in errors.most_common(1)]
+    errors = Counter(error for ms, error in one.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
+    answered = [
+        f'The most frequent error {when} ({count:,} x) was "{error}".' for error, count in errors.most_common(1)
+    ]
     return answered + _sentence(_quotes(one.recorded, stage.start_ms, stage.end_ms, one.evidence.calm_ms), when)
 
 
@@ -138,8 +141,8 @@ def _quotes(
     for server, warnings in _new_warnings(recorded, calm_ms).items():
         new = [each for each in warnings if each.ms <= end_ms and each.severity >= least]
         new = [each for each in new if not only_during or each.ms >= start_ms or each.severity >= _CRASH]
-        if found := _worst(new, start_ms, end_ms):
-            warning, ms = found
+        if worst := _worst(new, start_ms, end_ms):
+            warning, ms = worst
             servers[warning.kind].append(server)
             chosen.setdefault(warning.kind, warning)
             stood[warning.kind] += ms
@@ -179,11 +182,11 @@ def _new_warnings(recorded: Round, calm_ms: float) -> dict[str, list[_Warning]]:
     usual = {each.kind for own in logs.values() for each in own if not 0 <= each.ms < calm_ms}
     if any(each.kind not in usual for own in logs.values() for each in own):
         usual |= {*_before_earlier_faults(recorded)}
-    found = {}
+    new = {}
     for server, own in logs.items():
         old = {each.kind for each in own if each.ms < 0}
-        found[server] = [each for each in own if each.kind not in (old if each.severity >= _CRASH else usual)]
-    return found
+        new[server] = [each for each in own if each.kind not in (old if each.severity >= _CRASH else usual)]
+    return new
 
 
 def _before_earlier_faults(recorded: Round) -> Iterator[str]:
@@ -198,8 +201,8 @@ def _warnings(log: Path, recorded: Round) -> Iterator[_Warning]:
     if recorded.t0 is None or not (clock := WallClock.of(recorded.settings)):
         return
     for ms, line in _timed_lines(log, clock.at(recorded.t0).timestamp()):
-        found = _LEVEL.search(line)
-        level, text = ("".join(found.groups("")), line[found.end() :].strip()) if found else ("", line.strip())
+        match = _LEVEL.search(line)
+        level, text = ("".join(match.groups("")), line[match.end() :].strip()) if match else ("", line.strip())
         is_cause = level in ("", "LOG") and not line[:1].isspace() and _OF_SYSTEM.search(text)
         if text and (_SERIOUS.match(level) or is_cause):
             yield _Warning(ms, text, _NUMBERS.sub("", text), _severity(level, text))

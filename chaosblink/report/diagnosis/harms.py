@@ -1,4 +1,7 @@
-"""Says in a few words what went wrong when a promise is broken. The promise itself says what should have happened."""
+"""Words the headline of a diagnosis, such as `writes were down for 16 s (limit 6 s)`.
+
+A promise's own sentence says what should have happened. This says what happened instead, by the promise's checker.
+"""
 
 from __future__ import annotations
 
@@ -74,8 +77,10 @@ def _loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
         (stores.phantom, "write", "stored although refused or never sent"),
         (stores.duplicate, "write", "stored twice"),
     ]
-    said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
-    return ", and ".join(said) or (
+    clauses = [
+        f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count
+    ]
+    return ", and ".join(clauses) or (
         "existing data has vanished"
         if broken.facts_about(What.VANISHED)
         else "a server's data differs from what was acknowledged"

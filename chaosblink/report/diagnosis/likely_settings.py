@@ -14,13 +14,13 @@ from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.wording import class_of
 
 
-def evidence_of(judged: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
+def evidence_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
     """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
-    red = [verdict for verdict in judged if verdict.verdict in NOT_KEPT]
-    worst = worst_word(*(verdict.verdict for verdict in red))
+    not_kept = [verdict for verdict in verdicts if verdict.verdict in NOT_KEPT]
+    worst = worst_word(*(verdict.verdict for verdict in not_kept))
     named = [
         one
-        for verdict in red
+        for verdict in not_kept
         if verdict.verdict == worst
         for one in deciding_rounds(verdict, rounds)
         if one.evidence.sentences
@@ -29,25 +29,31 @@ def evidence_of(judged: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> st
     return f"Round {one.recorded.number}: {' '.join(one.evidence.sentences)}" if one else ""
 
 
-def advice_for(settings: Any, judged: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
+def advice_for(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
     """Return a sentence for each setting that explains a failure; `settings` is that key of run.json."""
-    found: list[str] = []
-    for verdict in (each for each in judged if each.verdict == FAIL):
+    advice: list[str] = []
+    for verdict in (each for each in verdicts if each.verdict == FAIL):
         for one in deciding_rounds(verdict, rounds):
             failure = replace(
                 _failure(verdict),
                 why="; ".join([verdict.why, *_quoted(verdict), *one.evidence.obstacles]),
                 restarted=one.course.restarted if one.course.leader and one.course.leader_was_hit else None,
             )
-            kinds = one.evidence.components
+            components = one.evidence.components
             if failure.lost_writes:
                 stores = one.recorded.stores(verdict.terms.stores or "all")
-                kinds = [kind for loss in one.evidence.losses if loss.store in stores for kind in loss.unreplicated]
+                components = [
+                    component for loss in one.evidence.losses if loss.store in stores for component in loss.unreplicated
+                ]
                 if emptied := [store.partition("-")[0] for store in vanished(one.recorded) if store in stores]:
-                    kinds, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
-            said = [*_said(verdict), *one.evidence.obstacles]
-            found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure, said)]
-    return list(dict.fromkeys(found))
+                    components, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
+            quotes = [*_all_quotes(verdict), *one.evidence.obstacles]
+            advice += [
+                sentence
+                for component in sorted(components)
+                for sentence in _of_product(settings, component, failure, quotes)
+            ]
+    return list(dict.fromkeys(advice))
 
 
 def deciding_rounds(verdict: Verdict, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
@@ -66,16 +72,16 @@ def _failure(verdict: Verdict) -> Failure:
 
 def _quoted(verdict: Verdict) -> list[str]:
     """Return what the servers said, in which a product looks for its own errors."""
-    said = [error.said or error.reason for fact in verdict.facts for error in fact.errors]
-    return said + [fact.detail for fact in verdict.facts_about(What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
+    answers = [error.said or error.reason for fact in verdict.facts for error in fact.errors]
+    return answers + [fact.detail for fact in verdict.facts_about(What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
 
 
-def _said(verdict: Verdict) -> list[str]:
+def _all_quotes(verdict: Verdict) -> list[str]:
     """Return every field that may quote a server. Earlier releases stored only the sentence."""
     return [*_quoted(verdict), *(fact.detail for fact in verdict.facts)] or [verdict.why]
 
 
-def _of_product(settings: Any, kind: str, failure: Failure, said: Sequence[str]) -> Iterator[str]:
-    if isinstance(settings, dict) and isinstance(settings.get(kind), dict):
-        advice = class_of(kind).advice()
-        yield from advice.likely_settings(settings[kind], replace(failure, causes=advice.causes_in(said)))
+def _of_product(settings: Any, component: str, failure: Failure, quotes: Sequence[str]) -> Iterator[str]:
+    if isinstance(settings, dict) and isinstance(settings.get(component), dict):
+        advice = class_of(component).advice()
+        yield from advice.likely_settings(settings[component], replace(failure, causes=advice.causes_in(quotes)))

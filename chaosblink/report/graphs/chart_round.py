@@ -1,4 +1,8 @@
-"""Charts of one round over time, drawn from a reduced history that keeps every operation that did not succeed."""
+"""Draws the charts of one round over time: its operations, latencies, logins, CPU use and the machine's speed.
+
+A round has thousands of operations, so they are first sorted into bins of time. `t0` is the moment of the fault, in
+ns, and a path is one measuring client, such as `postgresql/fresh`.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ def binned(values: Iterable[tuple[int, T]], t0: int, bin_ms: float) -> list[tupl
     bins: dict[int, list[T]] = defaultdict(list)
     for at, value in values:
         bins[math.floor((at - t0) / 1e6 / bin_ms)].append(value)
-    return [(round((index + 0.5) * bin_ms / 1000, 4), found) for index, found in sorted(bins.items())]
+    return [(round((index + 0.5) * bin_ms / 1000, 4), in_bin) for index, in_bin in sorted(bins.items())]
 
 
 def spans(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[Row]:
@@ -73,9 +77,9 @@ def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]
     missed = [one for one in operations if one.outcome != "ok"]
     dots = ((one.start, (round(math.log10(_latency(one)) * 20), one.outcome)) for one in missed)
     return [
-        {"at": at, "ms": round(10 ** (level / 20), 3), "outcome": outcome, "count": found.count((level, outcome))}
-        for at, found in binned(dots, t0, step_s * 1000)
-        for level, outcome in sorted(set(found))
+        {"at": at, "ms": round(10 ** (level / 20), 3), "outcome": outcome, "count": in_bin.count((level, outcome))}
+        for at, in_bin in binned(dots, t0, step_s * 1000)
+        for level, outcome in sorted(set(in_bin))
     ]
 
 
@@ -236,10 +240,10 @@ def cpu(recorded: Round, view: Window) -> Figure | None:
         return None
     names = sorted({row["name"] for row in rows})
     peaks = {name: max(row["percent"] for row in rows if row["name"] == name) for name in names}
-    said = ", ".join(f"{name} {peak:.0f} %" for name, peak in sorted(peaks.items(), key=lambda item: -item[1]))
+    highest = ", ".join(f"{name} {peak:.0f} %" for name, peak in sorted(peaks.items(), key=lambda item: -item[1]))
     return chart(
         "CPU of each component",
-        f"Highest use of one core: {said}",
+        f"Highest use of one core: {highest}",
         lambda canvas: lines(canvas, view, rows, "percent", looks_of(names)),
         "Percent of one core, all instances of a component together.",
     )
@@ -264,12 +268,12 @@ def machine(recorded: Round, view: Window) -> Figure | None:
             canvas.bar(x(start), max(x(end), x(start) + 1), top, 6, "unknown")
 
     when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in left_out])
-    said = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
+    meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
     if not recorded.rules.slow_stretches:
-        said = "The release that recorded this round judged it by the speed before the fault."
+        meaning = "The release that recorded this round judged it by the speed before the fault."
     elif control := recorded.settings.get("control"):
-        said += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
-    note = f"How many times as long as on the reference machine work took. {said}"
+        meaning += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
+    note = f"How many times as long as on the reference machine work took. {meaning}"
     return chart("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)
 
 

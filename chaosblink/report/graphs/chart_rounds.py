@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from statistics import median
 
-from chaosblink.judgement.impact.stages import STAGES, Blame
+from chaosblink.judgement.impact.stages import STAGES, Recovery
 from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, width_of
 from chaosblink.report.rounds.recovery import MEANINGS
 from chaosblink.report.rounds.staged import Hit
@@ -13,16 +13,16 @@ _SEGMENTS = {stage: Look(f"seg{number}", shape="square") for number, stage in en
 _IN_TIME, _BEYOND = Look("ok", shape="ring"), Look("fail", shape="cross")
 
 
-def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = None) -> Figure | None:
+def recovery_bars(rounds: dict[str, Recovery], hits: dict[str, list[Hit]] | None = None) -> Figure | None:
     """Draw a bar per round with a segment per step of the recovery, and mark its staged `hits`; None without any."""
-    segments = {name: _segments(blame) for name, blame in rounds.items()}
+    segments = {name: _segments(recovery) for name, recovery in rounds.items()}
     if not any(segments.values()):
         return None
     marks = [(name, hit.ms, hit) for name in rounds for hit in (hits or {}).get(name, []) if hit.ms is not None]
-    ends = [end for found in segments.values() for _, _, end in found]
+    ends = [end for of_round in segments.values() for _, _, end in of_round]
     longest = max([*ends, *(ms for _, ms, _ in marks)]) * 1.02
-    short = {name: f"{name}, {blame.kind}" for name, blame in rounds.items()}
-    long = {name: f"{short[name]}: {_words(blame)}" for name, blame in rounds.items()}
+    short = {name: f"{name}, {recovery.kind}" for name, recovery in rounds.items()}
+    long = {name: f"{short[name]}: {_words(recovery)}" for name, recovery in rounds.items()}
     moments = " or ".join(dict.fromkeys(f"{hit.action} {hit.moment}" for _, _, hit in marks))
 
     def draw(canvas: Canvas) -> None:
@@ -49,11 +49,11 @@ def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = Non
 def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float]) -> Figure | None:
     """Draw a row per path, a mark per round, and the named bounds; the label counts rounds without a number."""
     lowest = min(bounds.values(), default=float("inf"))
-    known = {path: [ms for ms in found if ms is not None] for path, found in outages.items()}
+    known = {path: [ms for ms in times if ms is not None] for path, times in outages.items()}
     if not any(known.values()):
         return None
-    longest = 1.05 * max([*(ms for found in known.values() for ms in found), *bounds.values()])
-    labels = {path: f"{path}: {_spread(found)}" for path, found in outages.items()}
+    longest = 1.05 * max([*(ms for times in known.values() for ms in times), *bounds.values()])
+    labels = {path: f"{path}: {_spread(times)}" for path, times in outages.items()}
 
     def draw(canvas: Canvas) -> None:
         step = 32
@@ -72,18 +72,18 @@ def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float
     return chart(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
 
 
-def _segments(blame: Blame) -> list[tuple[str, float, float]]:
+def _segments(recovery: Recovery) -> list[tuple[str, float, float]]:
     """Return name, start and end of each stage's segment; a stage that came before the previous one has none."""
-    found, reached = [], 0.0
-    for stage in blame.stages:
+    segments, reached = [], 0.0
+    for stage in recovery.stages:
         if stage.ms is not None and stage.ms > reached:
-            found.append((stage.name, reached, stage.ms))
+            segments.append((stage.name, reached, stage.ms))
             reached = stage.ms
-    return found
+    return segments
 
 
-def _words(blame: Blame) -> str:
-    parts = [f"{stage.name} {blame.text(stage)}" for stage in blame.stages if blame.expects(stage)]
+def _words(recovery: Recovery) -> str:
+    parts = [f"{stage.name} {recovery.text(stage)}" for stage in recovery.stages if recovery.expects(stage)]
     return ", ".join(parts) + " ms"
 
 

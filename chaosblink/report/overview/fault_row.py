@@ -1,4 +1,7 @@
-"""Builds one fault's row of the summary: what users noticed, what was broken, and what explains it."""
+"""Builds one fault's row of the summary: its cells, its broken promises, and the sentences that explain them.
+
+The figures come from `judgement.impact`, and `report.cells` words them. The row is stored in summary.json.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from chaosblink.report.cells import ApplicationRow, Cell, application_row, data_
 from chaosblink.report.diagnosis import clues
 from chaosblink.report.diagnosis.broken import Broken, not_kept, with_one_cause
 from chaosblink.report.diagnosis.causes import Diagnosis, diagnose
-from chaosblink.report.diagnosis.explanation import Spent, explained
+from chaosblink.report.diagnosis.explanation import OutageStage, explained
 from chaosblink.report.diagnosis.likely_settings import advice_for, deciding_rounds, evidence_of
 from chaosblink.report.rounds import staged
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
@@ -54,7 +57,7 @@ class FaultRow:
     """Logins before, during and after the fault."""
     explanation: str = ""
     """Where the seconds of the worst round went; the names of settings are in backticks."""
-    spent: list[Spent] = field(default_factory=list)
+    spent: list[OutageStage] = field(default_factory=list)
     """The stages of that sentence."""
     evidence: str = ""
     """What the worst round recorded about the cause, if a promise was not kept."""
@@ -126,12 +129,12 @@ def _about_missing_server(promised: list[Verdict], rounds: Sequence[RoundFigures
 
 def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
     """Say in how many rounds two servers led at once, and describe the longest such time."""
-    found = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
-    longest = max((each for own in found for each in own), key=lambda each: each.ms, default=None)
+    by_round = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
+    longest = max((each for of_round in by_round for each in of_round), key=lambda each: each.ms, default=None)
     if longest is None:
         return ""
-    which = ". The longest time:" if sum(map(len, found)) > 1 else ":"
-    return f"{what} {in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
+    which = ". The longest time:" if sum(map(len, by_round)) > 1 else ":"
+    return f"{what} {in_rounds(sum(map(bool, by_round)), len(rounds))}{which} {longest}."
 
 
 def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) -> str:
@@ -139,11 +142,14 @@ def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) 
     restarted = sum(one.only_restarted for one in rounds)
     if not restarted:
         return ""
-    said = f"Nothing failed over {in_rounds(restarted, len(rounds))}: the leader only restarted."
-    times = [[each.ms for each in downtime.rounds if each.round.only_restarted is kind] for kind in (True, False)]
+    sentence = f"Nothing failed over {in_rounds(restarted, len(rounds))}: the leader only restarted."
+    times = [
+        [each.ms for each in downtime.rounds if each.round.only_restarted is restarted_only]
+        for restarted_only in (True, False)
+    ]
     if not all(times):
-        return said
-    return f"{said} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
+        return sentence
+    return f"{sentence} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
 
 
 def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
@@ -183,11 +189,14 @@ def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
 
 def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     """Yield what an undo did to a server, and how a real full disk differs from ours."""
-    said = [note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())]
+    notes = [
+        note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())
+    ]
     hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
     differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)
-    yield from dict.fromkeys([*(f"{note}." for note in said), *differences])
+    yield from dict.fromkeys([*(f"{note}." for note in notes), *differences])
 
 
 def _is_blip(one: RoundFigures) -> bool:
+    """Return whether the round froze the leader only briefly, which should cause no failover."""
     return one.recorded.experiment.endswith("-blip") and one.course.traits.freezes and one.course.leader_was_hit

@@ -87,9 +87,9 @@ def _about(others: list[FaultRow]) -> str:
         "had writes that were not looked for": sum("not_looked_for" in fault.data.figures for fault in others),
         "only restarted a leader in some round": sum(bool(fault.caveat) for fault in others),
     }
-    said = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
+    listed = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
     closest = max(map(_share, others), default=0)
-    about = f"Of these, {said}." if said else "None of them broke a promise or lost data."
+    about = f"Of these, {listed}." if listed else "None of them broke a promise or lost data."
     if 0 < closest <= 1:
         about += f" The closest used {math.ceil(100 * closest)} % of its allowed time without writes."
     return about
@@ -107,8 +107,8 @@ def _height(fault: FaultRow) -> int:
     cells = [sum(_wrapped(text, width) for text in shared.cell(answer)) for answer, width in answers]
     shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each, _ in _listed(fault)]
     notes = [text for text, _ in shared.warnings(fault)] + ["; ".join(line.remarks) for line in shared.lines(fault)]
-    told = sum(2 + sum(_wrapped(text, COLUMNS) for _, text in each.lines()) for each in fault.diagnoses)
-    below = told + sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
+    diagnosis_lines = sum(2 + sum(_wrapped(text, COLUMNS) for _, text in each.lines()) for each in fault.diagnoses)
+    below = diagnosis_lines + sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
     if len(reasons(shared.undiagnosed(fault))) > len(shown):
         below += 1
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below

@@ -1,4 +1,8 @@
-"""Says what a run looked at, and warns of what it saw besides its promises: vanished data, and rules that fail."""
+"""Words how far a run's verdict reaches: what it left out, how much data it had, and which rules it applied.
+
+It also warns of what the run saw besides its promises: data that vanished, and conformance rules that fail. Each round
+applies those rules and reads the stores' sizes before and after its fault, which is its `Readiness`.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +38,7 @@ class Scope:
 
 def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
     """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
-    every = [found for each in rounds if (found := each.readiness)]
+    every = [reading for each in rounds if (reading := each.readiness)]
     vanished = [line for each in rounds for line in _vanished(each)]
     limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
     if any(each.deletes_data for each in every):
@@ -61,10 +65,10 @@ def _left_out(run: Run) -> Iterator[str]:
 def _helped(run: Run) -> Iterator[str]:
     """Say which servers did not have to return by themselves."""
     values = run.facts_with_shards[-1].get("values")
-    for kind, entry in values.items() if isinstance(values, dict) else ():
+    for component, entry in values.items() if isinstance(values, dict) else ():
         if isinstance(entry, dict) and "after_start" in entry:
             did = "unsealed" if "unseal" in str(entry["after_start"]) else "helped"
-            title = class_of(kind).title or kind
+            title = class_of(component).title or component
             yield f"The suite {did} each restarted server of {title} with `after_start`, so none had to return alone."
 
 
@@ -78,27 +82,35 @@ def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
 
 def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
     """Word the stores' sizes. A combined run had several platforms, so it has no before and after."""
-    told, untold = [], []
-    for kind in dict.fromkeys(store.partition("-")[0] for each in every for store in each.before.sizes):
-        mine = [each for each in every if any(store.partition("-")[0] == kind for store in each.before.sizes)]
-        was, now, title = _total(mine[0].before, kind), _total(mine[-1].after, kind), class_of(kind).title or kind
-        known = [size for each in mine for reading in (each.before, each.after) if (size := _total(reading, kind))]
+    sentences, unknown = [], []
+    for component in dict.fromkeys(store.partition("-")[0] for each in every for store in each.before.sizes):
+        with_store = [
+            each for each in every if any(store.partition("-")[0] == component for store in each.before.sizes)
+        ]
+        was, now, title = (
+            _total(with_store[0].before, component),
+            _total(with_store[-1].after, component),
+            class_of(component).title or component,
+        )
+        known = [
+            size for each in with_store for reading in (each.before, each.after) if (size := _total(reading, component))
+        ]
         if is_combined and known:
-            told.append(f"{title} had up to {max(known, key=lambda size: size.bytes)}.")
+            sentences.append(f"{title} had up to {max(known, key=lambda size: size.bytes)}.")
         elif was or now:
-            told.append(f"{title} had {was or 'an unknown size'} before, and {now or 'an unknown size'} after.")
+            sentences.append(f"{title} had {was or 'an unknown size'} before, and {now or 'an unknown size'} after.")
         else:
-            untold.append(title)
-    yield from told
-    if untold:
-        yield f"The size of {names(untold)} is not known."
-    if told or untold:
-        yield f"The time to rejoin holds only for {'that much' if told else 'the present amount of'} data."
+            unknown.append(title)
+    yield from sentences
+    if unknown:
+        yield f"The size of {names(unknown)} is not known."
+    if sentences or unknown:
+        yield f"The time to rejoin holds only for {'that much' if sentences else 'the present amount of'} data."
 
 
-def _total(reading: Reading, kind: str) -> Size | None:
+def _total(reading: Reading, component: str) -> Size | None:
     """Return the size of all sets together; None unless each has told its own."""
-    sets = [size for store, size in reading.sizes.items() if store.partition("-")[0] == kind]
+    sets = [size for store, size in reading.sizes.items() if store.partition("-")[0] == component]
     known = [size for size in sets if size]
     if not known or known != sets:
         return None
@@ -109,7 +121,7 @@ def _total(reading: Reading, kind: str) -> Size | None:
 def _warnings(every: Sequence[Readiness], failed: Collection[str]) -> list[str]:
     """Word each rule that failed, unless it has a verdict, or a fault of this run is known to have broken it."""
     broken = {*failed, *(rule.rule for each in every for rule in readiness.broken_rules(each))}
-    found: dict[str, str] = {}
+    by_rule: dict[str, str] = {}
     for each in every:
         later = {rule.rule: rule for rule in each.after.rules if rule.status == FAIL}
         settled = [rule for rule in later.values() if rule.component not in each.unsettled]
@@ -118,8 +130,8 @@ def _warnings(every: Sequence[Readiness], failed: Collection[str]) -> list[str]:
         ):
             now = later.get(rule.rule, rule)
             since = f" Afterwards: {now.why}." if {*rule.present} - {*now.present} else ""
-            found.setdefault(rule.rule, f"Warning: {rule.line()} (rule {rule.rule}).{since}")
-    return list(found.values())
+            by_rule.setdefault(rule.rule, f"Warning: {rule.line()} (rule {rule.rule}).{since}")
+    return list(by_rule.values())
 
 
 def _about_rules(every: Sequence[Readiness]) -> Iterator[str]:

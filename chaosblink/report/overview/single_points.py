@@ -38,7 +38,9 @@ class SinglePoints:
 
 def single_points(promised: Mapping[str, Sequence[Verdict]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
     """Sort the victims of all rounds that took servers away."""
-    found = by_victims(promised, {each.name: [one.recorded for one in each.rounds] for each in experiments})
-    shown = {title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in found.items()}
+    states_by_victims = by_victims(promised, {each.name: [one.recorded for one in each.rounds] for each in experiments})
+    shown = {
+        title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state for hit, state in states_by_victims.items()
+    }
     states = (NEEDED, ACCEPTED, NOT_KNOWN, SPARE)
     return SinglePoints(*(sorted(name for name in shown if shown[name] == state) for state in states))

@@ -1,4 +1,7 @@
-"""Lays out a fault's strip of time for the first page: fault, outage, new leader and bound of its worst round."""
+"""Lays out the small time line beside a fault's row: the outages, the new leader and the limit in its worst round.
+
+The template draws it from positions in percent of its width.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ class Strip:
     leader: Mark | None
     stages: list[float]
     fault_end: float | None
-    told: str
+    description: str
     """The same in words, for screen readers."""
 
 
@@ -52,7 +55,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         spans = [(0.0, max(each.outage.longest_downtime_ms for each in downtime.rounds))]
     else:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
-        led_ms = one.blame.stage("new leader").ms if one.blame else None
+        led_ms = one.recovery.stage("new leader").ms if one.recovery else None
         first = worst.outage.ms or 0
         spans = ([(0.0, first)] if first else []) + [
             (max(at, first), end) for at, end in worst.outage.spans if end > first
@@ -66,7 +69,7 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
 
     limit = f"limit {seconds(downtime.bound)}" if end_ms is None else f"limit +{seconds(downtime.bound)}"
     bound = _mark(place(bound_ms), limit) if bound_ms else None
-    who = "same leader" if one.blame and one.blame.kind == "restarted in place" else "new leader"
+    who = "same leader" if one.recovery and one.recovery.kind == "restarted in place" else "new leader"
     leader = None if led_ms is None else _mark(place(led_ms), f"{who} {seconds(led_ms)}")
     return Strip(
         start=start if end_ms is None else f"fault for {seconds(end_ms)}",
@@ -76,7 +79,9 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         leader=leader,
         stages=[place(ms) for ms in stages],
         fault_end=None if end_ms is None else place(end_ms),
-        told=", ".join([f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]),
+        description=", ".join(
+            [f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]
+        ),
     )
 
 

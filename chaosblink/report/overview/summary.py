@@ -142,37 +142,37 @@ def read(run: Path) -> Summary:
 
 
 def _skipped_tests(verdicts: list[Verdict]) -> dict[str, list[str]]:
-    found: dict[str, list[str]] = {}
+    by_reason: dict[str, list[str]] = {}
     for verdict in filter(is_skipped_test, verdicts):
         why = NOT_TIMED if verdict.verdict == NOT_TIMED else verdict.why or "no reason was given"
-        found.setdefault(why, []).append(verdict.promise)
-    return found
+        by_reason.setdefault(why, []).append(verdict.promise)
+    return by_reason
 
 
 def _not_run(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, list[str]]:
     """List what was not run, by reason: experiments that were left out once, otherwise each promise not tested."""
-    found: dict[str, list[str]] = {}
+    by_reason: dict[str, list[str]] = {}
     for verdict in verdicts:
         if verdict.verdict == NOT_RUN and not is_skipped_test(verdict):
             name = verdict.experiment
             what = title(name) if name in left_out else sentence(verdict)
-            names = found.setdefault(verdict.why or "no reason was given", [])
+            names = by_reason.setdefault(verdict.why or "no reason was given", [])
             if what not in names:
                 names.append(what)
     return {
         why: [*each[:_LISTED], f"and {len(each) - _LISTED} more"] if each[_LISTED:] else each
-        for why, each in found.items()
+        for why, each in by_reason.items()
     }
 
 
 def _timed_again(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str]:
     """List each attempt that did not count for a promise, with the fullest of its reasons."""
-    found: dict[tuple[str, str], str] = {}
+    reasons: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
         for number, why in verdict.not_counted.items():
             attempt = (verdict.experiment, number)
-            found[attempt] = max(found.get(attempt, ""), str(why), key=len)
-    return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
+            reasons[attempt] = max(reasons.get(attempt, ""), str(why), key=len)
+    return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in reasons.items()]
 
 
 def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:

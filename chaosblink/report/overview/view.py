@@ -75,10 +75,10 @@ def undiagnosed(fault: FaultRow) -> list[Broken]:
 
 def warnings(fault: FaultRow) -> list[Note]:
     """Return what must not be folded away, unless a diagnosis already says it."""
-    told = {advice for one in fault.diagnoses for advice in one.likely_settings}
-    found = [] if any(one.names_two_leaders for one in fault.diagnoses) else [Note(fault.two_leaders, FAIL)]
-    found += [Note(fault.caveat, UNKNOWN), *(Note(one) for one in fault.likely_settings if one not in told)]
-    return [note for note in found if note.text]
+    in_diagnoses = {advice for one in fault.diagnoses for advice in one.likely_settings}
+    notes = [] if any(one.names_two_leaders for one in fault.diagnoses) else [Note(fault.two_leaders, FAIL)]
+    notes += [Note(fault.caveat, UNKNOWN), *(Note(one) for one in fault.likely_settings if one not in in_diagnoses)]
+    return [note for note in notes if note.text]
 
 
 def story(fault: FaultRow, in_full: bool = False) -> list[Note]:

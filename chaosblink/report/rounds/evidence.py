@@ -93,8 +93,8 @@ def _times(recorded: Round, course: Course) -> Iterator[str]:
 
 
 def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
-    for said, count in Counter(said for _, said in errors).most_common(1):
-        yield f'The servers\' most frequent error ({count:,} x) was "{said}".'
+    for error, count in Counter(error for _, error in errors).most_common(1):
+        yield f'The servers\' most frequent error ({count:,} x) was "{error}".'
 
 
 def _hung_clients(recorded: Round) -> Iterator[str]:
@@ -153,8 +153,8 @@ def _states(recorded: Round) -> Iterator[str]:
 
 def _files(recorded: Round) -> Iterator[str]:
     folder = recorded.folder
-    found = [name for name in (LOST_WRITES, WALL_EVENTS) if (folder / name).exists()]
+    files = [name for name in (LOST_WRITES, WALL_EVENTS) if (folder / name).exists()]
     if any((folder / "logs" / f"{name}.log").exists() for name in victims_of(recorded)):
-        found.append("the servers' logs")
-    if found:
-        yield f"In {recorded.experiment}/{folder.name}: {', '.join(found)}."
+        files.append("the servers' logs")
+    if files:
+        yield f"In {recorded.experiment}/{folder.name}: {', '.join(files)}."

@@ -1,4 +1,7 @@
-"""Gathers each round's figures from the judgement, and adds what explains them. Only these stay in memory."""
+"""Measures each round of a run once, and adds what explains its figures.
+
+A round's recordings are large, so only these figures and the round's outline (its settings and faults) stay in memory.
+"""
 
 from __future__ import annotations
 
@@ -100,10 +103,10 @@ def _without_recordings(one: RoundFigures) -> RoundFigures:
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
     recorded, journal, missing = readable(recorded)
-    found = measured_round(recorded, journal, missing, class_of(recorded.led).kinds_of_writes)
-    way_back = course(recorded, found.blame)
+    measured = measured_round(recorded, journal, missing, class_of(recorded.led).kinds_of_writes)
+    way_back = course(recorded, measured.recovery)
     return RoundFigures(
-        **vars(found),
+        **vars(measured),
         hits=hits(recorded),
         course=way_back,
         evidence=evidence(recorded, way_back),

@@ -1,4 +1,8 @@
-"""Says when a round's lost writes were acknowledged, and by which leader. That decides which cause may be named."""
+"""Says when a round's lost writes were acknowledged, and by which leader.
+
+That decides which cause the report may name. Writes that the victim acknowledged before it went down point to
+asynchronous replication. Writes that it acknowledged after its return point to two leaders.
+"""
 
 from __future__ import annotations
 
@@ -35,14 +39,14 @@ def losses(recorded: Round) -> list[Loss]:
     """Return the losses of a round that has a t0."""
     lost = dict(_lost(recorded))
     hit = {kind: peers(recorded, store) for store, kind in hit_stores(recorded).items()} if lost else {}
-    found = []
+    by_store = []
     for store, writes in lost.items():
         behind = {kind: group for kind, group in hit.items() if store == group.store or store.startswith(OWN_PATH)}
-        causes = [said for group in behind.values() for said in _other_causes(recorded, group, writes)]
+        causes = [cause for group in behind.values() for cause in _other_causes(recorded, group, writes)]
         blamed = (kind for kind, group in behind.items() if _went_with_victim(recorded, group, writes, lost))
         story = " ".join([_story(recorded, store, writes), *causes])
-        found.append(Loss(store, " ".join([_when(recorded, store, writes), *causes]), frozenset(blamed), story))
-    return found
+        by_store.append(Loss(store, " ".join([_when(recorded, store, writes), *causes]), frozenset(blamed), story))
+    return by_store
 
 
 def _lost(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:

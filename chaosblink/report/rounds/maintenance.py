@@ -1,4 +1,7 @@
-"""What a watched maintenance did: its output on one timeline with interruptions, new leaders and lost writes."""
+"""Words what happened during a watched maintenance, which is a user's own command in place of a fault.
+
+Its output goes on one timeline with the clients' interruptions, the new leaders and the lost writes.
+"""
 
 from __future__ import annotations
 
@@ -46,12 +49,12 @@ class Watched:
 
 def watched(recorded: Round) -> Watched | None:
     """Return what a round's maintenance did; None if the round had a fault instead."""
-    if not (found := facts(recorded)) or recorded.t0 is None:
+    if not (maintenance := facts(recorded)) or recorded.t0 is None:
         return None
     leaders, roles = list(_leaders(recorded)), list(_roles(recorded))
     entries = [*_output(recorded), *_interruptions(recorded), *_losses(recorded), *leaders]
     entries = sorted([*entries, *(entry for _, _, entry in roles)], key=lambda entry: entry.seconds)
-    before, after = found["before"], found.get("after")
+    before, after = maintenance["before"], maintenance.get("after")
     changed = {key: how for key, how, _ in sorted(roles, key=lambda role: role[1])}  # an outage outweighs a role
     changed |= changes(before, after or before)
     usual = "unchanged" if after else "not known"
@@ -66,7 +69,7 @@ def watched(recorded: Round) -> Watched | None:
         parts = [*(f"{why[0].upper()}{why[1:]}." for why in unseen), *(parts if changed else ())]
     parts += [f"The leader changed {'once' if len(leaders) == 1 else f'{len(leaders)} times'}."] if leaders else []
     return Watched(
-        found.get("begins", ""),
+        maintenance.get("begins", ""),
         " ".join([*parts, *_longest(entries), *_total(recorded)]),
         [*_shortened(entries)],
         servers,

@@ -1,4 +1,8 @@
-"""Gathers what can explain a round's outage: who was hit, who took over, and when the fault ended."""
+"""Gathers the moments that can explain a round's outage: which server took over and when, and when the fault ended.
+
+`diagnosis.explanation` divides the outage at these moments. A stock client is a client library with its usual
+settings, and the `fresh` prober opens a new connection for each write.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.stages import Blame, Stage, blame, instance_of, leads, ms_after, victims_of
+from chaosblink.judgement.impact.stages import Recovery, Stage, instance_of, leads, ms_after, recovery_of, victims_of
 from chaosblink.recording.clients import unused
 from chaosblink.recording.traits import Traits, traits_of
 
@@ -56,13 +60,13 @@ class Course:
     """Those of the first fault."""
 
 
-def course(recorded: Round, stages: Blame | None) -> Course:
+def course(recorded: Round, stages: Recovery | None) -> Course:
     """Return the course of a round that has these stages."""
     if stages is None:
         return Course()
     if recorded.led == SERVERS and len(hit := _led_by_victims(recorded)) == 1:
         aimed = replace(recorded, settings=recorded.settings | {"led": hit[0]})
-        return course(aimed, blame(aimed, None))
+        return course(aimed, recovery_of(aimed, None))
     t0, faults, leader = recorded.hit_at, recorded.faults("bitten"), stages.stage("new leader")
     fault, old = str(faults[0].data.get("fault")), peers(recorded).leader_at(t0)
     visible, undone = ENDPOINT not in recorded.proof, recorded.undone_at or recorded.reverted
@@ -99,11 +103,11 @@ def course(recorded: Round, stages: Blame | None) -> Course:
 
 def hit_stores(recorded: Round) -> dict[str, str]:
     """Return the store under fault and every other one that has a victim, each with its component."""
-    victims, found = victims_of(recorded), {recorded.store: recorded.led}
+    victims, stores = victims_of(recorded), {recorded.store: recorded.led}
     for store, roles in roles_by_store(recorded).items():
         if any(instance_of(event) in victims for event in roles):
-            found[store] = str(roles[0].data["component"])
-    return found
+            stores[store] = str(roles[0].data["component"])
+    return stores
 
 
 def _led_by_victims(recorded: Round) -> list[str]:

@@ -1,4 +1,7 @@
-"""Reads at which stage of a failover each round of a staged experiment hit, and words that for the report."""
+"""Reads at which stage of a failover each round of a staged experiment hit, and words that for the report.
+
+A staged experiment injects a fault, waits for a stage such as the promotion, and then ends that fault or adds another.
+"""
 
 from __future__ import annotations
 
@@ -44,24 +47,26 @@ class Hit:
 
 def hits(recorded: Round) -> list[Hit]:
     """Return the stages in a round's timeline, in order of time."""
-    found = []
+    stages = []
     for event in sorted((each for each in recorded.events if each.kind == "stage"), key=lambda each: each.at):
-        said = {name: str(event.data.get(name) or "") for name in ("stage", "instance", "evidence", "then")}
+        texts = {name: str(event.data.get(name) or "") for name in ("stage", "instance", "evidence", "then")}
         victims, reaction = event.data.get("victims"), event.data.get("reaction_ms")
-        found.append(
+        stages.append(
             Hit(
                 ms=None if recorded.t0 is None else (event.at - recorded.t0) / 1e6,
                 victims=[str(each) for each in victims] if isinstance(victims, list) else [],
                 reaction_ms=reaction if isinstance(reaction, int | float) else None,
-                **said,
+                **texts,
             )
         )
-    return found
+    return stages
 
 
 def sentences(rounds: Sequence[Sequence[Hit]]) -> list[str]:
     """Say what happened at which stage, and in how many of the rounds."""
     seen = Counter(
-        said for each in rounds for said in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in each)
+        sentence
+        for each in rounds
+        for sentence in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in each)
     )
-    return [f"{said}, {in_rounds(count, len(rounds))}." for said, count in seen.items()]
+    return [f"{sentence}, {in_rounds(count, len(rounds))}." for sentence, count in seen.items()]

@@ -1,4 +1,7 @@
-"""Finds the logins that failed just after a server had returned or left."""
+"""Finds the logins that failed just after a server had returned or left, and words that as their likely cause.
+
+The servers' changes come from the observer's `role` events. Times are in ns, and `t0` is the moment of the fault.
+"""
 
 from __future__ import annotations
 

@@ -38,4 +38,4 @@ def _run_suites(confirm: bool, progress: job.Progress, target: Target, run: Path
             suite_results.store_absence(run, "conformance", f"the platform did not recover from the faults ({why})")
             return
         options = [f"-n{job.WORKERS}", "--disable-warnings", *(job.AGAIN if confirm else ())]
-        job._record(target, run, job.suites(), options)
+        job.record(target, run, job.suites(), options)

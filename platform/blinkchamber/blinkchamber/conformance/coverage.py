@@ -1,4 +1,7 @@
-"""Prints which suites, experiments and promises cover each row of the owner's document (docs/platform.md)."""
+"""Prints a table of what is tested for each requirement in the platform owner's document (docs/platform.md).
+
+It counts the conformance tests by parsing their files, and finds the experiments by their tags.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +68,7 @@ def text(root: Path = ROOT) -> str:
         _cells(["---"] * len(heads)),
         *(_cells(row) for row in rows),
         "",
-        *_beyond(root, known["kubernetes"]),
+        *_uncovered(root, known["kubernetes"]),
     ]
     return "\n".join(lines).rstrip() + "\n"
 
@@ -76,7 +79,7 @@ Experiments = dict[str, list[str]]
 
 def _line(row: Requirement, root: Path, known: dict[str, Experiments], promised: list[promises.Promise]) -> list[str]:
     counts = [sum(tests(root, suite).count(target) for suite in row.suites) for target in TARGETS]
-    chosen = {target: [name for name, tags in known[target].items() if _of(row, tags)] for target in TARGETS}
+    chosen = {target: [name for name, tags in known[target].items() if _is_about(row, tags)] for target in TARGETS}
     judged = [p for p in promised if set(p.experiments) & {name for names in chosen.values() for name in names}]
     return [
         row.title,
@@ -86,7 +89,7 @@ def _line(row: Requirement, root: Path, known: dict[str, Experiments], promised:
     ]
 
 
-def _of(row: Requirement, tags: list[str]) -> bool:
+def _is_about(row: Requirement, tags: list[str]) -> bool:
     return bool(set(row.components) & set(tags))
 
 
@@ -95,11 +98,11 @@ def _experiments(root: Path, target: str) -> Experiments:
     files = sorted((root / "experiments").glob("*.yaml"))
     if target == "kubernetes":
         files += sorted((root / "experiments" / "kubernetes").glob("*.yaml"))
-    found = {path.stem: list(yaml_files.read_yaml(path).get("tags", [])) for path in files}
+    tags_by_name = {path.stem: list(yaml_files.read_yaml(path).get("tags", [])) for path in files}
     servers = yaml_files.read_yaml(CHART / "values.yaml")["servers"]
     elsewhere = {name for name, entry in servers.items() if entry.get("onlyOn", target) != target}
     elsewhere |= set(TARGETS) - {target}  # a target as a tag: the experiment runs only there
-    return {name: tags for name, tags in found.items() if not elsewhere & set(tags)}
+    return {name: tags for name, tags in tags_by_name.items() if not elsewhere & set(tags)}
 
 
 class Tests(list[tuple[str, tuple[str, ...]]]):
@@ -114,14 +117,14 @@ def tests(root: Path, suite: str) -> Tests:
     """Return the conformance tests in one folder of `suites/`; parametrised ones count once."""
     folder = root / "suites" / suite
     pattern = "test_*.py" if suite in ("findings", "procedures") else "test_conformance*.py"
-    found = Tests()
+    functions = Tests()
     for path in sorted(folder.glob(pattern)):
         module = ast.parse(path.read_text())
-        whole = [one.value for one in module.body if isinstance(one, ast.Assign) and _is_mark(one)]
+        file_marks = [one.value for one in module.body if isinstance(one, ast.Assign) and _is_mark(one)]
         for node in ast.walk(module):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name.startswith("test_"):
-                found.append((f"{path.name}::{node.name}", _targets([*node.decorator_list, *whole])))
-    return found
+                functions.append((f"{path.name}::{node.name}", _targets([*node.decorator_list, *file_marks])))
+    return functions
 
 
 def _is_mark(assigned: ast.Assign) -> bool:
@@ -136,13 +139,13 @@ def _targets(marks: list[ast.expr]) -> tuple[str, ...]:
     return TARGETS
 
 
-def _beyond(root: Path, known: Experiments) -> list[str]:
+def _uncovered(root: Path, known: Experiments) -> list[str]:
     """Return lines for the suites and experiments that belong to no row, so that none is omitted silently."""
     folders = {path.parent.name for path in (root / "suites").glob("*/test_*.py")}
     suites = sorted(
         name for name in folders - {suite for row in REQUIREMENTS for suite in row.suites} if tests(root, name)
     )
-    loose = sorted(name for name in known if not any(_of(row, known[name]) for row in REQUIREMENTS))
+    loose = sorted(name for name in known if not any(_is_about(row, known[name]) for row in REQUIREMENTS))
     lines = [f"Suites beyond the document: {', '.join(suites)}."] if suites else []
     return lines + ([f"Experiments on no single row: {', '.join(loose)}."] if loose else [])
 

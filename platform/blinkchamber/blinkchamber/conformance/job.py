@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fcntl
-import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
@@ -25,7 +24,7 @@ from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.publish.outputs import publish
-from chaosblink.recording import circumstances
+from chaosblink.recording import circumstances, plan_facts, run_facts
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
@@ -50,9 +49,9 @@ def shared(target: Target) -> Iterator[None]:
 @contextmanager
 def turn(target: Target, alone: bool) -> Iterator[None]:
     """Wait until a test may run: alone, or together with other tests that need not be alone. Timeout after `TURN_S`."""
-    kind = fcntl.LOCK_EX if alone else fcntl.LOCK_SH
+    mode = fcntl.LOCK_EX if alone else fcntl.LOCK_SH
     with (target.state / "conformance.lock").open("a") as file:
-        until(lambda: try_lock(file, kind), TURN_S, "the test's turn on the platform", every=0.05)
+        until(lambda: try_lock(file, mode), TURN_S, "the test's turn on the platform", every=0.05)
         yield
 
 
@@ -86,10 +85,10 @@ def run_conformance(
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         suite_results.remember(name, "conformance", None)
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
-        for found in (folder / CONFORMANCE for folder in folders):
-            suite_results.remember(name, "conformance", found.parent)
-            if into and found.exists():
-                suite_results.store(into, suite_results.stored(found))
+        for file in (folder / CONFORMANCE for folder in folders):
+            suite_results.remember(name, "conformance", file.parent)
+            if into and file.exists():
+                suite_results.store(into, suite_results.stored(file))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
@@ -134,11 +133,11 @@ def run_procedures(name: str, only: str) -> int:
 
 def suites(names: tuple[str, ...] = ()) -> list[Path]:
     """Return the files with conformance tests, the slowest first; PlatformError for a folder without any."""
-    found = [path for pattern in PATTERNS for path in sorted(SUITES.glob(pattern))]
-    known = sorted({path.parent.name for path in found})
+    files = [path for pattern in PATTERNS for path in sorted(SUITES.glob(pattern))]
+    known = sorted({path.parent.name for path in files})
     if unknown := [name for name in names if name not in known]:
         raise PlatformError(f"no conformance suite {unknown[0]!r}; there are {', '.join(known)}")
-    return [path for path in found if not names or path.parent.name in names]
+    return [path for path in files if not names or path.parent.name in names]
 
 
 def _try(
@@ -159,11 +158,10 @@ def _try(
     if not into:
         run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing
-        (folder / "plan.json").write_text(json.dumps({"seed": None, "rounds": []}))
-    verdicts = _record(target, folder, files, options, command, secrets)
+        plan_facts.write(folder, {"seed": None, "rounds": []})
+    verdicts = record(target, folder, files, options, command, secrets)
     if not into:
-        facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
-        (folder / "run.json").write_text(json.dumps(facts, indent=1))
+        run_facts.update(folder, {"duration_s": round(time.monotonic() - began, 1)})
         if kind == "procedures":
             suite_results.remember(target.name, kind, folder)
     page = publish(folder)
@@ -172,7 +170,7 @@ def _try(
     return decide(folder).code
 
 
-def _record(
+def record(
     target: Target,
     folder: Path,
     files: Iterable[Path],
@@ -224,20 +222,20 @@ def _print(verdicts: list[Verdict]) -> None:
     for each in verdicts:
         by_component.setdefault(each.promise.partition("/")[0], []).append(each)
     rows = []
-    for component, found in by_component.items():
-        words = Counter(each.verdict for each in found)
+    for component, members in by_component.items():
+        words = Counter(each.verdict for each in members)
         rows.append((component, ", ".join(f"{count} {word}" for word, count in words.most_common())))
     for line in aligned(rows):
         click.echo(line)
-    for component, found in by_component.items():
-        for each in found:
+    for component, members in by_component.items():
+        for each in members:
             if each.verdict not in {"pass", "not run"} or each.facts_about(What.SECOND_ATTEMPT):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
     skipped = [each for each in verdicts if each.verdict == "not run"]
-    due = [each.why for each in skipped if not each.facts_about(What.DOES_NOT_APPLY)]
-    if len(skipped) > len(due):
-        click.echo(f"{len(skipped) - len(due)} tests are not for this platform; the report says why")
-    reasons = Counter(due).most_common()
+    reasons_of_applicable = [each.why for each in skipped if not each.facts_about(What.DOES_NOT_APPLY)]
+    if len(skipped) > len(reasons_of_applicable):
+        click.echo(f"{len(skipped) - len(reasons_of_applicable)} tests are not for this platform; the report says why")
+    reasons = Counter(reasons_of_applicable).most_common()
     for why, count in reasons[:_REASONS_SHOWN]:
         click.echo(f"NOT RUN: {count} x {why}")
     if others := sum(count for _, count in reasons[_REASONS_SHOWN:]):

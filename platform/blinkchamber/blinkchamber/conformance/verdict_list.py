@@ -64,23 +64,23 @@ def _verdict(
     test: str, reports: list[pytest.TestReport], secrets: dict[bytes, str], command: Callable[[str], str]
 ) -> Verdict:
     path, _, name = test.partition("@")[0].partition("::")
-    told: dict[str, Any] = {}
+    properties: dict[str, Any] = {}
     for report in reports:
-        told |= dict(report.user_properties)
+        properties |= dict(report.user_properties)
     word, why = _judge(reports)
     what = What.DOES_NOT_APPLY if why.startswith(DOES_NOT_APPLY) else What.NOTE
     if word == "pass" and any(report.outcome == "rerun" for report in reports):
         what = What.SECOND_ATTEMPT
-    why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(told.get("found", "")), secrets)
-    measured = told.get("measured")
+    why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(properties.get("found", "")), secrets)
+    measured = properties.get("measured")
     return Verdict(
         experiment=SUITES,
         promise=f"{path.split('/')[-2]}/{name.split('::')[-1].removeprefix('test_').replace('_', '-')}",
         sentence=sentence(name),
-        component=str(told.get("component") or path.split("/")[-2]),
-        bound=told.get("bound"),
+        component=str(properties.get("component") or path.split("/")[-2]),
+        bound=properties.get("bound"),
         configured_bound=None,
-        unit=str(told.get("unit", "")),
+        unit=str(properties.get("unit", "")),
         measured=Measured() if measured is None else Measured([measured], median=measured, max=measured, n=1),
         verdict=word,
         why=why,
@@ -95,18 +95,18 @@ def _judge(reports: list[pytest.TestReport]) -> tuple[Judgement, str]:
     """Return verdict and reason; a failed setup or teardown says nothing about the platform and is unknown."""
     for report in reports:
         if report.failed:
-            return ("fail" if report.when == "call" else "unknown"), f"{_told(report)}"
+            return ("fail" if report.when == "call" else "unknown"), f"{_reason(report)}"
     for report in reports:
         if report.skipped:
-            why = _told(report)
+            why = _reason(report)
             return ("not timed" if why.startswith(NOT_TIMED) else "not run"), why.removeprefix(NOT_TIMED)
     if not any(report.when == "call" and report.passed for report in reports):
         return "unknown", "the test did not report: its process died or the run was cut short"
     first = next((report for report in reports if report.outcome == "rerun"), None)
-    return "pass", f"{ONLY_AGAIN}{_told(first)}" if first else ""
+    return "pass", f"{ONLY_AGAIN}{_reason(first)}" if first else ""
 
 
-def _told(report: pytest.TestReport) -> str:
+def _reason(report: pytest.TestReport) -> str:
     """Return the first lines of a test's reason for its failure or skip."""
     if isinstance(report.longrepr, tuple):
         return str(report.longrepr[2]).removeprefix("Skipped: ")
@@ -127,5 +127,5 @@ def sentence(name: str) -> str:
     words = [NAMES.get(word, word) for word in bare.removeprefix("test_").split("_")]
     if words[0].isdigit():
         words[0] = f"finding {words[0]}:"
-    said = re.sub(r"^[a-z]", lambda first: first[0].upper(), " ".join(words))
-    return f"{said} ({parameter.removesuffix(']')})" if parameter else said
+    text = re.sub(r"^[a-z]", lambda first: first[0].upper(), " ".join(words))
+    return f"{text} ({parameter.removesuffix(']')})" if parameter else text

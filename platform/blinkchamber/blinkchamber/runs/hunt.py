@@ -1,4 +1,9 @@
-"""Hunts for races in a store's failover: one round for each staged experiment and stage, until the time is up."""
+"""Hunts for races in a store's failover, for `chaosblink hunt`.
+
+A staged experiment injects a fault, waits for a stage of the failover, such as the promotion, and then ends that fault
+or injects a second. A hunt runs one round for each such experiment and stage, until its time is up. A sweep instead
+varies how long the fault lasts. A find is a promise that an attempt did not keep.
+"""
 
 from __future__ import annotations
 
@@ -92,10 +97,10 @@ def sweep(name: str, chance: random.Random) -> Attempts:
 def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
     """Return the experiments that a hunt can use for a store; PlatformError if there is none."""
     every = [each for each in experiment.every(progress) if each.hunt_at]
-    if not (found := [each for each in every if each.component == store]):
+    if not (of_store := [each for each in every if each.component == store]):
         stores = ", ".join(sorted({each.component for each in every}))
         raise PlatformError(f"there is no staged experiment for {store!r}: choose one of {stores}")
-    return found
+    return of_store
 
 
 def hunt(
@@ -180,18 +185,18 @@ def _result(outcome: Outcome) -> str:
 
 def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
     """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command."""
-    found = [each for each in outcomes if each.finds]
-    yield f"\nattempts: {len(outcomes)}, finds: {len(found)}"
+    with_finds = [each for each in outcomes if each.finds]
+    yield f"\nattempts: {len(outcomes)}, finds: {len(with_finds)}"
     tried = {replace(each.attempt, delay_s=0.0) for each in outcomes}
     every = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
-    if left := [str(attempt) for attempt in every if attempt not in tried]:
-        yield f"not tried: {', '.join(left)}"
+    if untried := [str(attempt) for attempt in every if attempt not in tried]:
+        yield f"not tried: {', '.join(untried)}"
     swept = [each for each in outcomes if each.attempt.stage == ELAPSED]
     if stayed := [each.attempt.delay_s for each in swept if each.replaced is False]:
         yield f"longest fault after which the old leader led again: {max(stayed):g} s"
     if lost := [each.attempt.delay_s for each in swept if each.replaced]:
         yield f"shortest fault after which it was replaced: {min(lost):g} s"
-    for outcome in found:
+    for outcome in with_finds:
         yield f"\n{outcome.attempt}"
         yield from (f"  {each.verdict}: {each.promise}: {each.why}" for each in outcome.finds)
         yield f"  report: {outcome.folder / 'index.html'}"
