@@ -250,7 +250,7 @@ def test_every_round_must_keep_the_promise(tmp_path: Path, gold: Recording) -> N
     assert writes.why.startswith("round 2: ")
     assert writes.measured.max == second > 12_000
     assert writes.measured.median == first == third
-    assert "p95" not in writes.measured
+    assert "p95" not in writes.measured.to_json()
     assert writes.reproduce == "again 2"
 
 

@@ -13,7 +13,7 @@ import pytest
 from chaosblink.report.terminal import Terminal
 
 RUN = """
-from chaosblink.judgement.verdicts import Verdict
+from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.report.console import RoundLine
 from chaosblink.report.terminal import Terminal
 
