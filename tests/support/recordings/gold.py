@@ -14,6 +14,7 @@ from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording import traits
+from chaosblink.recording.readiness import Readiness
 from chaosblink.recording.round_rules import RoundRules
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import Recording
@@ -66,7 +67,8 @@ def _in_memory(recording: Recording) -> Round:
     )
 
 
-def _finding(recording: Recording, promise: Promise) -> Finding:
-    finding = checker(promise.checker).check(_in_memory(recording), promise.bound, **promise.arguments)
+def _finding(recording: Recording, promise: Promise, readiness: Readiness | None = None) -> Finding:
+    recorded = replace(_in_memory(recording), readiness=readiness)
+    finding = checker(promise.checker).check(recorded, promise.bound, **promise.arguments)
     assert isinstance(finding, Finding)
     return finding
