@@ -24,6 +24,7 @@ import filelock
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.history import Event, write_lines
 from chaosblink.platforms.interface import Platform
+from chaosblink.recording.files import TIMELINE
 from chaosblink.system import processes, text_files
 from chaosblink.system.redaction import COMMANDS, LEFT_OUT, redacted_values, without_known
 from chaosblink.system.state import write_private
@@ -45,7 +46,7 @@ def mark(kind: str, data: dict[str, Any], at: int | None = None) -> None:
     """Append one event of `kind` (see chaosblink.history.Event); `at` is `time.monotonic_ns()`, now by default."""
     folder = os.environ.get(ROUND)
     if folder:
-        write_lines(Path(folder) / "timeline.jsonl", [Event(at or time.monotonic_ns(), kind, data)])
+        write_lines(Path(folder) / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
 
 
 Status = Literal["planned", "injected", "reverted", "failed"]

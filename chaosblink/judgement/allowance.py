@@ -13,9 +13,9 @@ from chaosblink.judgement import timeouts
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.slowness import MOST_LATE, extended, slow_stretches, untimed
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, joined, overlap
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.slowness import MOST_LATE, extended, slow_stretches, untimed
 
 Check = Callable[[Round, float | None], Finding]
 """Calls the promise's checker with a round and a bound."""

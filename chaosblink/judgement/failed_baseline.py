@@ -13,8 +13,8 @@ from chaosblink.judgement.checkers import service
 from chaosblink.judgement.checkers.facts import Fact, What, names
 from chaosblink.judgement.checkers.finding import Finding, Kind
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.slowness import slow_stretches
 from chaosblink.judgement.checkers.windows import last_window
-from chaosblink.judgement.slowness import slow_stretches
 from chaosblink.recording.clients import Client
 
 FAILED_BASELINE = "the platform was unwell before the fault"

@@ -16,10 +16,10 @@ from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
+from chaosblink.judgement.checkers.slowness import FULL, TOO_SMALL, Slowness, full_before, idle_before, starved
 from chaosblink.judgement.checkers.windows import covered, last_window
 from chaosblink.judgement.late_rules import LateRule, Timing
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.slowness import FULL, TOO_SMALL, Slowness, full_before, idle_before, starved
 from chaosblink.recording.clients import SPARSE_MS
 
 _AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000

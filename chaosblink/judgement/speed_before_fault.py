@@ -10,8 +10,8 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.history import Operation
-from chaosblink.judgement import machine
 from chaosblink.judgement.allowance import Check
+from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, milliseconds

@@ -40,7 +40,7 @@ def slowness(other_samples: Callable[[], list[Event]] = list) -> float:
 
     `other_samples` returns the CPU use of other programs, which adds to the slowness.
     """
-    from chaosblink.judgement.slowness import Slowness  # the checkers are slow to import
+    from chaosblink.judgement.checkers.slowness import Slowness  # the checkers are slow to import
 
     return Slowness(_samples(other_samples)).between(0, sys.maxsize)
 

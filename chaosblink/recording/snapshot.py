@@ -46,7 +46,7 @@ class Figure:
 
 @dataclass(frozen=True, slots=True)
 class Experiment:
-    """An experiment's row on the first page, and the conditions in its median round (`judgement/machine.py`)."""
+    """An experiment's row on the first page, and the conditions in its median round (`checkers/machine.py`)."""
 
     title: str
     answers: dict[str, str]

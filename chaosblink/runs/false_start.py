@@ -13,7 +13,7 @@ from pathlib import Path
 
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
-from chaosblink.judgement.slowness import Slowness
+from chaosblink.judgement.checkers.slowness import Slowness
 from chaosblink.observer.machine import waited_us
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import TIMELINE

@@ -9,8 +9,8 @@ from pathlib import Path
 from statistics import fmean, median
 
 from chaosblink.history import MACHINE, Tail
+from chaosblink.judgement.checkers.slowness import SPARE_SHARE
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS
-from chaosblink.judgement.slowness import SPARE_SHARE
 from chaosblink.recording.clients import Client
 
 RISE, JITTER_MS = 2.0, 50.0

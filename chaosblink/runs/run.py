@@ -26,10 +26,10 @@ from chaosblink.experiments.plan import PlannedRound
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import attempts, promises, reruns, verdicts
+from chaosblink.judgement.checkers.slowness import TOO_SMALL
 from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
 from chaosblink.judgement.deciding.outcome_rules import BROKEN, INTERRUPTED
-from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render

@@ -23,8 +23,8 @@ from chaosblink.components import KNOWN, store_for
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.slowness import about_machine
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Instance, Target
 from chaosblink.recording.files import APPLICATIONS, HISTORY, LOAD, OWN_REQUESTS, TIMELINE
 from chaosblink.recording.stock_writes import looked_for

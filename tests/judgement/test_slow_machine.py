@@ -12,7 +12,8 @@ import pytest
 from blinkchamber.runs.run import run
 from chaosblink.experiments.options import Options
 from chaosblink.history import Event, Operation
-from chaosblink.judgement import attempts, machine, promises
+from chaosblink.judgement import attempts, promises
+from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.speed_before_fault import allowance
 from chaosblink.judgement.verdicts import check_rounds, judge_experiment

@@ -66,10 +66,10 @@ def test_a_good_round_keeps_every_promise(scenario: Scenario) -> None:
     promised = [each for each in promised if each.checker != "people"]  # these users wait for each answer
     if scenario is not IDENTITY:
         recording.round["held_until"] = recording.t0 + round(recording.round["redundant_ms"] * MS) - MS
-    recording.round["readiness"] = a_round(reading("pass"), reading("pass")).settings["readiness"]
+    readiness = a_round(reading("pass"), reading("pass")).readiness
     assert promised
     for promise in promised:
-        finding = _finding(recording, promise)
+        finding = _finding(recording, promise, readiness)
         assert finding.verdict == "pass", f"{promise.id}: {finding.why}"
         assert finding.why
         assert finding.measured is not None

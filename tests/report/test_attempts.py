@@ -7,7 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement import attempts, machine, promises
+from chaosblink.judgement import attempts, promises
+from chaosblink.judgement.checkers import machine
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.verdicts import read_verdicts
 from chaosblink.publish.outputs import publish

@@ -11,8 +11,8 @@ import pytest
 
 from chaosblink.history import MACHINE, Event, read_events, write_lines
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish.earlier import snapshot_of

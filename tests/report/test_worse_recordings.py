@@ -10,9 +10,9 @@ import pytest
 
 from chaosblink.history import MACHINE, Event
 from chaosblink.judgement import promises, reruns
+from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
 from chaosblink.judgement.deciding.outcome_rules import BROKEN
-from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import Earlier, snapshot_of
 from chaosblink.recording import circumstances

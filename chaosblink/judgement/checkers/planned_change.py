@@ -17,8 +17,8 @@ from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round, superseded
+from chaosblink.judgement.checkers.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
 from chaosblink.judgement.checkers.windows import overlap
-from chaosblink.judgement.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
 from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.recording.round_folder import load
 

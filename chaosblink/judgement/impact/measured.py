@@ -18,11 +18,11 @@ from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, d
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
+from chaosblink.judgement.checkers.machine import Machine, measured
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import LockedOut, Served, locked_out, people, served
 from chaosblink.judgement.impact.stages import Recovery, has_leader, recovery_of
-from chaosblink.judgement.machine import Machine, measured
 from chaosblink.recording.clients import gathered
 from chaosblink.recording.files import JOURNAL, LOAD, read_object
 from chaosblink.recording.stock_writes import not_looked_for

@@ -23,7 +23,7 @@ from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connection
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
-from chaosblink.recording.files import APPLICATIONS
+from chaosblink.recording.files import APPLICATIONS, HISTORY
 from chaosblink.waiting import until
 
 
@@ -193,7 +193,7 @@ class Redis(Store):
             return [], ""
         self.watch_policy()
         folder = Folder(self.spec.folder)
-        every = read_operations(folder / "history.jsonl") + read_operations(folder / APPLICATIONS)
+        every = read_operations(folder / HISTORY) + read_operations(folder / APPLICATIONS)
         written = [op for op in every if store_of(op.path) == self.name]
         return redis_check.evicted(folder, written, set(held))
 

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.facts import names as listed
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.slowness import Slowness, untimed
+from chaosblink.judgement.checkers.slowness import Slowness, untimed
 from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
 from chaosblink.report.wording import class_of

@@ -18,7 +18,7 @@ from blinkchamber.cluster import release
 from blinkchamber.lifecycle import platform_life
 from blinkchamber.local.layout import load_values
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.platforms import PlatformError
 
 GIB = 2**30

@@ -6,8 +6,8 @@ import pytest
 
 from blinkchamber.conformance.timing import require_in_time, watched_machine
 from chaosblink.history import MACHINE, Event
-from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.judgement.slowness import Slowness
+from chaosblink.judgement.checkers.machine import REFERENCE_US
+from chaosblink.judgement.checkers.slowness import Slowness
 from chaosblink.waiting import until
 
 S = 10**9

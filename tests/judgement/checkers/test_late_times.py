@@ -10,10 +10,10 @@ import pytest
 
 from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import attempts
+from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.judgement.checkers.slowness import Slowness
 from chaosblink.judgement.reruns import is_late
-from chaosblink.judgement.slowness import Slowness
 from chaosblink.judgement.verdicts import check_rounds
 from chaosblink.recording.files import HISTORY
 from chaosblink.recording.recorded_run import Run, RunExperiment

@@ -161,7 +161,7 @@ def this_machine(root: Path = Path("/")) -> Machine:
 
 def scaled_to_speed(machine: Machine) -> Machine:
     """Measure the speed of the machine; if it is slow, return it with fewer cores in proportion."""
-    from chaosblink.judgement.slowness import SLOW  # the checkers are slow to import
+    from chaosblink.judgement.checkers.slowness import SLOW  # the checkers are slow to import
 
     factor = slowness()
     return replace(machine, cores=round(machine.cores / factor, 1), is_slow=True) if factor >= SLOW else machine

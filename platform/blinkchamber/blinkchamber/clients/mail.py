@@ -33,6 +33,7 @@ from chaosblink.clients.stores.store import Reader
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
 from chaosblink.instances import Instance
+from chaosblink.recording.files import HISTORY
 from chaosblink.system.child_process import take_precedence
 from chaosblink.waiting import Timeout, until
 
@@ -233,7 +234,7 @@ class Mailboxes(Reader):
 
         Mails wait in Postfix's queue while Dovecot is down, and Dovecot removes duplicates every five seconds.
         """
-        history = read_operations(File(self._spec.folder, "history.jsonl"))
+        history = read_operations(File(self._spec.folder, HISTORY))
         acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
 
         def arrived() -> bool:

@@ -22,6 +22,7 @@ from chaosblink.clients.workload import LOGIN_DEADLINE
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
+from chaosblink.recording.files import HISTORY
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
@@ -89,4 +90,4 @@ def soak_clients(
         clients.stop()
         progress("reading all of them back")
         reads = read_all(replace(spec, final_read_deadline_s=ARRIVED_WITHIN_S))
-    return Sent(read_operations(folder / "history.jsonl"), reads)
+    return Sent(read_operations(folder / HISTORY), reads)

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from chaosblink.judgement.checkers.slowness import Slowness, extended
 from chaosblink.judgement.checkers.windows import Span, covered
-from chaosblink.judgement.slowness import Slowness, extended
 from chaosblink.observer import machine
 from chaosblink.platforms.kubernetes.names import in_pod
 

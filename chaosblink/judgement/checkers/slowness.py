@@ -13,10 +13,10 @@ from statistics import fmean, median
 
 from chaosblink.history import MACHINE, STOLEN, Event
 from chaosblink.judgement.checkers.coverage import about_others, stalls
+from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import fault_begun
 from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered, joined
-from chaosblink.judgement.machine import REFERENCE_US
 
 SLOW, SLOW_IN_A_POD = 2.2, 1.5
 """The slowness from which a machine is slow. A pod cannot see other programs, not even Kubernetes itself."""
