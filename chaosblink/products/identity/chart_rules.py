@@ -1,4 +1,10 @@
-"""The rules for identity servers in manifests, and the values that repair ZITADEL's chart."""
+"""The chart rules for identity servers, with repairs for ZITADEL's chart.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
+a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
+as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
+values from `_repairs` that would fix a violation.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +30,7 @@ from chaosblink.recording.chart_results import FAIL_OVER, START
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
 )
+"""A database host or DSN in ZITADEL's variables, YAML or JSON."""
 
 
 def _zitadels(release: ChartRelease) -> list[Container]:
@@ -38,6 +45,7 @@ def _is_misplaced(pods: Workload) -> bool:
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
+    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
         return {}
     if pods.labels.get(COMPONENT) in ("init", "setup"):

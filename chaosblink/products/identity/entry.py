@@ -1,4 +1,8 @@
-"""What a platform file may say about an OpenID provider."""
+"""The keys for an OpenID provider in a platform file, the YAML in which the user describes their servers.
+
+Our clients log test users in during a fault. By default they use the password grant. ZITADEL has none, so there they
+use its session API or its login forms, which need further values in the account.
+"""
 
 from __future__ import annotations
 

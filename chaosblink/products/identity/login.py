@@ -23,6 +23,8 @@ FORM = {"content-type": "application/x-www-form-urlencoded"}
 SESSION_API = "the session API, without a login page"
 ABOUT_THE_PASSWORD = re.compile("password|credentials|locked", re.IGNORECASE)
 PAGE = "the page of login v2 and the session API"
+"""This and `SESSION_API` are the report's words for what a login went through."""
+_MOST_REDIRECTS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +97,7 @@ class LoginFailed(Exception):
 
 
 class IdentityAway(LoginFailed):
-    """The identity could not decide, so its answer says nothing about the user or the token."""
+    """The provider is unavailable, so its answer says nothing about the user or the token."""
 
 
 class WrongPassword(LoginFailed):
@@ -103,6 +105,7 @@ class WrongPassword(LoginFailed):
 
 
 Login = Generator[Request, Response, Tokens]
+"""A login in progress: it yields each request, is sent the response, and returns the tokens."""
 Opened = Callable[[Request | None], None]
 """Called as soon as a login has a session, with the request that ends it; None if the provider offers none."""
 
@@ -144,15 +147,16 @@ class Authorization:
 
 
 def login(person: Person, earlier: Tokens | None = None, opened: Opened = lambda _: None) -> Login:
-    """authorize, session, password, callback, token, userinfo; LoginFailed at the first step that goes wrong.
+    """Log in through ZITADEL's session API; LoginFailed at the first step that goes wrong.
 
-    With the tokens of an `earlier` login, its session is reused, and the steps session and password are skipped.
+    The steps are authorize, session, password, callback, token and userinfo. With the tokens of an `earlier` login, its
+    session is reused, and the steps session and password are skipped.
     """
-    asked = Authorization(person)
-    auth_request = yield from _authorize(person, asked)
+    authorization = Authorization(person)
+    auth_request = yield from _authorize(person, authorization)
     session = earlier.session if earlier else (yield from _session(person, opened))
     answer = yield _json(person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session})
-    tokens = yield from asked.finish(value_of("callback", answer, "callbackUrl"))
+    tokens = yield from authorization.finish(value_of("callback", answer, "callbackUrl"))
     return replace(tokens, session=session, way=PAGE if person.page_at else SESSION_API)
 
 
@@ -168,21 +172,22 @@ def check_password(person: Person, session_id: str) -> Request:
 
 
 def check(step: str, answer: Response) -> None:
-    """LoginFailed unless the status is 2xx or 3xx."""
+    """Raise LoginFailed unless the status is 2xx or 3xx."""
     check_available(step, answer)
     if not 200 <= answer.status < 400:
         raise LoginFailed(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
 def check_available(step: str, answer: Response) -> None:
-    """IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
+    """Raise IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
     if answer.status >= 500 or (answer.status == 404 and b"unable to set instance" in answer.body):
         raise IdentityAway(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
-def _authorize(person: Person, asked: Authorization) -> Generator[Request, Response, str]:
+def _authorize(person: Person, authorization: Authorization) -> Generator[Request, Response, str]:
+    """Start a login, and return the id of its authorization request."""
     # The header says that our login page, and not ZITADEL's own, takes the request over.
-    answer = yield asked.request({"x-zitadel-login-client": person.login_client_id})
+    answer = yield authorization.request({"x-zitadel-login-client": person.login_client_id})
     check("authorize", answer)
     address = answer.headers.get("location", "")
     query = parse_qs(urlsplit(address).query)
@@ -195,7 +200,7 @@ def _authorize(person: Person, asked: Authorization) -> Generator[Request, Respo
 
 def _page(person: Person, address: str) -> Generator[Request, Response, None]:
     """Load the first form of login v2. Only a browser can submit it."""
-    for _ in range(4):
+    for _ in range(_MOST_REDIRECTS):
         target = urlsplit(address)._replace(scheme="", netloc="").geturl()
         answer = yield Request("page", "GET", f"/{target.lstrip('/')}", to=person.page_at)
         check("page", answer)
@@ -209,6 +214,7 @@ def _error_in(address: str) -> str:
 
 
 def _session(person: Person, opened: Opened) -> Generator[Request, Response, dict[str, str]]:
+    """Create a session, check the password, and return the session's id and token."""
     user = {"checks": {"user": {"loginName": person.login_name}}}
     lifetime = {"lifetime": f"{person.session_s}s"} if person.session_s else {}
     answer = yield _json(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
@@ -221,6 +227,7 @@ def _session(person: Person, opened: Opened) -> Generator[Request, Response, dic
 
 
 def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Response, Tokens]:
+    """Exchange a code for tokens, and check that they are meant for this client."""
     form = {
         "grant_type": "authorization_code",
         "code": code,

@@ -1,4 +1,8 @@
-"""A login through the forms of ZITADEL's login v1, as a browser does it, described without any I/O like `login`."""
+"""A login through the HTML forms of ZITADEL's login v1, as a browser does it.
+
+Like `login.py`, it does no I/O: `login` is a generator that yields each `Request`, is sent the `Response`, and returns
+the tokens.
+"""
 
 from __future__ import annotations
 
@@ -87,14 +91,14 @@ def leads_to_forms(answer: Response) -> bool:
 
 
 def login(person: Person, opened: Opened = lambda _: None) -> Login:
-    """authorize, the forms for name and password, token, userinfo; LoginFailed at the first step that goes wrong."""
-    browser, asked = Browser(), Authorization(person)
-    answer = yield from browser.send(asked.request())
+    """Authorize, fill in the forms for name and password, and fetch the tokens; LoginFailed if a step goes wrong."""
+    browser, authorization = Browser(), Authorization(person)
+    answer = yield from browser.send(authorization.request())
     check("authorize", answer)
     if not leads_to_forms(answer):
         raise LoginFailed("authorize:no-forms")
     address = yield from _through_the_pages(person, browser, answer, opened)
-    tokens = yield from asked.finish(address)
+    tokens = yield from authorization.finish(address)
     return replace(tokens, way=FORMS)
 
 

@@ -1,6 +1,8 @@
-"""What all processes of a run know about its test users: which logins are open, and whose password was refused.
+"""Keeps our logins from harming the user's identity provider, across all processes of a run.
 
-The files are beside the accounts, in a private folder that no report includes.
+The ledger notes each open login, so that the run can end them all, even those of a killed client. It also notes refused
+passwords, so that our retries never lock a test user out. Its files are beside the accounts, in a private folder that
+no report includes.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ class OpenLogin:
 
 
 class Ledger:
-    """The notes on the users of one file of accounts."""
+    """The open logins and refused passwords of one file of accounts. Each change appends one line to a file."""
 
     def __init__(self, account_file: str) -> None:
         self._accounts = Path(account_file)
@@ -56,7 +58,10 @@ class Ledger:
         return [OpenLogin(line["id"], _request(line["ending"])) for line in left]
 
     def most_beside(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
-        """Return the most logins of its user that began between it and `until`, and were open at the same time."""
+        """Return how many logins of a user were open at once, among those that began between `login` and `until`.
+
+        A provider with a limit of sessions would have ended `login` if that number reached the limit.
+        """
         later: set[str] = set()
         most, begun = 0, False
         for line in self._lines():

@@ -1,4 +1,8 @@
-"""Performs a complete login on a new TLS connection five times a second."""
+"""Our client that logs in again and again during a fault, to measure how long logins fail.
+
+Each attempt is a complete login on a new TLS connection. `login.py` describes the requests, and `drive` sends them with
+aiohttp. The *edges* are the load balancers in front of the provider, which are used in turn.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from chaosblink.products.identity.route import LoginRoute
 
 
 class LoginPath:
-    """`login`: logs in all users in turn."""
+    """Logs the platform's seeded users in, one after the other. The engine calls `operate` for each attempt."""
 
     op = "login"
 
@@ -32,7 +36,7 @@ class LoginPath:
         """Do nothing: a login needs no preparation."""
 
     async def operate(self, attempt: Attempt) -> None:
-        """One whole login; LoginFailed names the step."""
+        """Perform one whole login; LoginFailed names the step that went wrong."""
         attempt.sent = True
         await log_in(self._route, self._turns, self._context, next(self._people), attempt)
 
@@ -54,7 +58,7 @@ class LoginPath:
 
 
 def people(route: LoginRoute) -> list[Person]:
-    """All users of a route; OSError when a secret file cannot be read."""
+    """Return all users of a route; OSError when a secret file cannot be read."""
     password, token = secret(route.password_file), secret(route.login_client_token_file)
     names = (f"user-{number}@{route.user_domain}" for number in range(route.users))
     return [
@@ -96,7 +100,7 @@ async def drive(
 
 
 def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
-    """One login of the first user, for a probe. LoginFailed, aiohttp.ClientError, OSError or TimeoutError."""
+    """Log the first user in; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
 
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
@@ -115,7 +119,7 @@ async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Reques
         return await read(answer)
 
 
-async def read(got: aiohttp.ClientResponse) -> Response:
+async def read(response: aiohttp.ClientResponse) -> Response:
     """Return a whole response."""
-    headers = {name.lower(): value for name, value in got.headers.items()}
-    return Response(got.status, headers, await got.read(), tuple(got.headers.getall("set-cookie", ())))
+    headers = {name.lower(): value for name, value in response.headers.items()}
+    return Response(response.status, headers, await response.read(), tuple(response.headers.getall("set-cookie", ())))

@@ -1,4 +1,8 @@
-"""What a run does with logins, whether the platform has seeded users or a few test users."""
+"""Connects the engine to the logins at an OpenID provider. The base class `Logins` explains each method.
+
+There are two cases. A platform that we have set up has many *seeded* users (`LoginRoute`). On the user's own platform,
+they give us a few *test users* (`OpenIdRoute`), whose logins we must end again.
+"""
 
 from __future__ import annotations
 
@@ -45,6 +49,7 @@ class IdentityLogins(Logins):
 
     @property
     def hash_ms(self) -> float:
+        """The time that the provider needs to check one password, estimated from its bcrypt cost."""
         settings = self.spec.services[self.component].settings if self.offered else {}
         return round(USUAL_HASH_MS * 2.0 ** (int(settings.get(BCRYPT_COST, USUAL_COST)) - USUAL_COST), 1)
 
@@ -78,8 +83,12 @@ class IdentityLogins(Logins):
         return openid.end_remaining(self._test_users) if self._test_users else []
 
     def locust_environment(self) -> dict[str, str]:
-        if few := self._test_users:
-            return {"LOGIN_ISSUER": few.issuer, "LOGIN_ACCOUNT_FILE": few.account_file, "LOGIN_CA_FILE": few.ca_file}
+        if test_users := self._test_users:
+            return {
+                "LOGIN_ISSUER": test_users.issuer,
+                "LOGIN_ACCOUNT_FILE": test_users.account_file,
+                "LOGIN_CA_FILE": test_users.ca_file,
+            }
         route = LoginRoute.of(self.spec)
         api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
         return {

@@ -1,4 +1,9 @@
-"""Logs test users in at any OpenID provider, and out again: with the password grant, or in one of ZITADEL's ways."""
+"""Logs the user's test users in at any OpenID provider during a fault, and out again.
+
+A login uses the password grant, or ZITADEL's session API or forms. Each is a generator that yields requests and is sent
+the responses (`login.py`), so Locust can run it too. `OpenIdPath` sends them with aiohttp. An *account* is a dict with
+one user's name and password, and the client's id. The `Ledger` remembers the logins that are still open.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +49,9 @@ from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.server import discovery
 
 CLIENT = {"client_id", "client_secret"}
+"""The values of an account that identify the OAuth client."""
 REVOKERS = 8
+"""How many logins are ended at once."""
 REVOKE_WITHIN_S = 3.0
 """Seconds for ending a client's last logins, well within the time that it gets to stop."""
 ENDING_WITHIN_S = 5.0
@@ -60,9 +67,11 @@ REFUSED_GRANT = re.compile(f"^$|invalid_grant|{ABOUT_THE_PASSWORD.pattern}", re.
 
 def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
     """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
-    found = yield Request("discovery", "GET", discovery(issuer))
-    token, userinfo = (urlsplit(value_of("discovery", found, f"{name}_endpoint")) for name in ("token", "userinfo"))
-    places = {"revoke_at": urlsplit(json.loads(found.body).get("revocation_endpoint") or "").path}
+    configuration = yield Request("discovery", "GET", discovery(issuer))
+    token, userinfo = (
+        urlsplit(value_of("discovery", configuration, f"{name}_endpoint")) for name in ("token", "userinfo")
+    )
+    places = {"revoke_at": urlsplit(json.loads(configuration.body).get("revocation_endpoint") or "").path}
     places |= {"token_at": token.path, "userinfo_at": userinfo.path}
     user = {key: account[key] for key in account.keys() & {"username", "password"}}
     granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
@@ -82,18 +91,19 @@ def with_grant(step: str, before: Tokens, granted: Response) -> Tokens:
     return replace(before, access_token=access, refresh_token=fresh or before.refresh_token, lasts_s=lasts)
 
 
-def accounts(held: dict[str, str]) -> list[dict[str, str]]:
+def accounts(values: dict[str, str]) -> list[dict[str, str]]:
     """Return one account for each line of `username`; `password` has a line for each user, or is the same for all."""
-    users, passwords = held["username"].splitlines() or [""], held["password"].splitlines()
+    users, passwords = values["username"].splitlines() or [""], values["password"].splitlines()
     if len(passwords) != len(users) or len(users) == 1:
-        passwords = [held["password"]] * len(users)
-    return [held | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
+        passwords = [values["password"]] * len(users)
+    return [values | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
 
 
 def shared_out(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
-    """Return the accounts of the prober and those of Locust, which are separate ones if there are four or more.
+    """Split the accounts between our own client and Locust. With four or more, the two get separate users.
 
-    The first of several users is left to the watched session, so that no other login can push that session out.
+    The first of several users is kept for the session that is held through the fault, so that no other login can push
+    that session out.
     """
     others = every[1:] or every
     return (others[:-2], others[-2:]) if len(every) >= 4 else (others, others)
@@ -173,18 +183,18 @@ def end_remaining(route: OpenIdRoute) -> list[str]:
 
 
 class OpenIdPath(LoginPath):
-    """`login` of the test users. Every request goes to the route's address, with the issuer as its host.
+    """Our client for the test users. Every request goes to the route's address, with the issuer as its host.
 
     Each login is ended once it has been timed, so that sessions neither pile up nor reach the provider's limit.
     """
 
     def __init__(self, route: OpenIdRoute) -> None:
-        self._to, self.accounts = route, accounts(json.loads(secret(route.account_file)))
+        self._provider, self.accounts = route, accounts(json.loads(secret(route.account_file)))
         self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
-        self._mine = shared_out(self.accounts)[0]
-        self._busy = dict.fromkeys(range(len(self._mine)), 0)
+        self._own_accounts = shared_out(self.accounts)[0]
+        self._busy = dict.fromkeys(range(len(self._own_accounts)), 0)
         """Each user's logins under way; the user who waited longest is first."""
-        self._used: deque[OpenLogin] = deque()
+        self._to_end: deque[OpenLogin] = deque()
         self._ending: asyncio.Task[None] | None = None
         self.ledger = Ledger(route.account_file)
         self.way = ""
@@ -198,14 +208,14 @@ class OpenIdPath(LoginPath):
         user = min(self._busy, key=self._busy.__getitem__)
         self._busy[user] = self._busy.pop(user) + 1
         try:
-            await self.log_in_and_out(self._mine[user], attempt)
+            await self.log_in_and_out(self._own_accounts[user], attempt)
         finally:
             self._busy[user] -= 1
 
     async def try_each(self, within_s: float, most: int | None = None) -> None:
         """Log each user in, or `most` of those who have no watched session, one after the other."""
         try:
-            for account in self._mine[:most] if most else self.accounts:
+            for account in self._own_accounts[:most] if most else self.accounts:
                 await asyncio.wait_for(self.log_in_and_out(account, Attempt("check", 0, 0, 0)), within_s)
         finally:
             await self.close()
@@ -215,7 +225,7 @@ class OpenIdPath(LoginPath):
         if self._ending:
             self._ending.cancel()
             await asyncio.wait([self._ending])
-        used, self._used, self._ending = list(self._used), deque(), None
+        used, self._to_end, self._ending = list(self._to_end), deque(), None
         await self.end(used, REVOKE_WITHIN_S)
 
     async def log_in_and_out(self, account: dict[str, str], attempt: Attempt) -> None:
@@ -224,19 +234,19 @@ class OpenIdPath(LoginPath):
         try:
             await self.log_in(account, attempt, opened)
         finally:
-            self._used += [each for each in opened if each.ending]
-        if self._used and (self._ending is None or self._ending.done()):
-            self._ending = asyncio.create_task(self._end_used())
+            self._to_end += [each for each in opened if each.ending]
+        if self._to_end and (self._ending is None or self._ending.done()):
+            self._ending = asyncio.create_task(self._end_in_background())
 
     async def log_in(self, account: dict[str, str], attempt: Attempt, opened: list[OpenLogin] | None = None) -> Tokens:
         """Log one user in. `opened` gets the session, even if a later step fails; without it, `close` ends that."""
 
         def note(ending: Request | None) -> None:
-            (self._used if opened is None else opened).append(self.ledger.opened(account["username"], ending))
+            (self._to_end if opened is None else opened).append(self.ledger.opened(account["username"], ending))
 
-        pending = guarded(self.ledger, account["username"], steps(self._to.issuer, account, note))
+        pending = guarded(self.ledger, account["username"], steps(self._provider.issuer, account, note))
         attempt.sent, request = True, next(pending)
-        async with session(self._to.address, self._tls, limit=2) as client:
+        async with session(self._provider.address, self._tls, limit=2) as client:
             while True:
                 attempt.step = request.step
                 answer = await self._send(client, request)
@@ -253,35 +263,36 @@ class OpenIdPath(LoginPath):
 
         async def work(link: aiohttp.ClientSession) -> None:
             while waiting:
-                if not await self._ended(link, this := waiting.popleft()):
-                    waiting.append(this)
+                if not await self._ended(link, open_login := waiting.popleft()):
+                    waiting.append(open_login)
                     await asyncio.sleep(1)
 
         with suppress(TimeoutError):
-            async with asyncio.timeout(within_s), session(self._to.address, self._tls, REVOKERS) as link:
+            async with asyncio.timeout(within_s), session(self._provider.address, self._tls, REVOKERS) as link:
                 await asyncio.gather(*(work(link) for _ in range(REVOKERS)))
 
-    async def _end_used(self) -> None:
+    async def _end_in_background(self) -> None:
         """End logins until one fails. The next successful login starts this again, so an outage gets no more load."""
-        async with session(self._to.address, self._tls, limit=1) as link:
-            while self._used:
-                if not await self._ended(link, self._used[0]):
-                    self._used.rotate(-1)
+        async with session(self._provider.address, self._tls, limit=1) as link:
+            while self._to_end:
+                if not await self._ended(link, self._to_end[0]):
+                    self._to_end.rotate(-1)
                     return
-                self._used.popleft()
+                self._to_end.popleft()
 
-    async def _ended(self, link: aiohttp.ClientSession, this: OpenLogin) -> bool:
+    async def _ended(self, link: aiohttp.ClientSession, open_login: OpenLogin) -> bool:
+        """Try once to end a login, and return whether it is gone."""
         with suppress(aiohttp.ClientError, OSError):
             async with asyncio.timeout(ENDING_WITHIN_S):  # `wait_for` can swallow the caller's cancellation
-                done = not this.ending or has_ended(await self._send(link, this.ending))
+                done = not open_login.ending or has_ended(await self._send(link, open_login.ending))
             if done:
-                self.ledger.ended(this)
+                self.ledger.ended(open_login)
                 return True
         return False
 
     async def ask(self, request: Request) -> Response:
         """Send one request over a new connection."""
-        async with session(self._to.address, self._tls, limit=1) as client:
+        async with session(self._provider.address, self._tls, limit=1) as client:
             return await self._send(client, request)
 
     def without_secrets(self, said: str) -> str:
@@ -290,14 +301,14 @@ class OpenIdPath(LoginPath):
         return quotes.safe(said, (account.get(key, "") for account in self.accounts for key in hidden))
 
     async def _send(self, client: aiohttp.ClientSession, request: Request) -> Response:
-        issuer, secured = urlsplit(self._to.issuer), bool(self._to.ca_file and not request.to)
+        issuer, secured = urlsplit(self._provider.issuer), bool(self._provider.ca_file and not request.to)
         async with client.request(
             request.method,
-            f"{'https' if secured else 'http'}://{request.to or authority(self._to.address, self._to.port)}"
+            f"{'https' if secured else 'http'}://{request.to or authority(self._provider.address, self._provider.port)}"
             + request.target,
             headers={"host": issuer.netloc, "x-forwarded-proto": issuer.scheme, **request.headers},
             data=request.body or None,
             allow_redirects=False,
             server_hostname=issuer.hostname if secured else None,
-        ) as got:
-            return await read(got)
+        ) as response:
+            return await read(response)

@@ -1,4 +1,4 @@
-"""Identity: the nodes of an OpenID provider, which are all alike."""
+"""An OpenID provider as a component: how the engine asks each of its equal nodes whether it is ready."""
 
 from __future__ import annotations
 
@@ -47,5 +47,5 @@ class Identity(Server):
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
-        """active when ready, waiting when up but not ready."""
+        """Return the role: `active` for a node that is ready, and `waiting` for one that is up but not ready."""
         return Answer("active" if reply.status == 200 else "waiting")

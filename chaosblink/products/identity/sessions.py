@@ -72,7 +72,7 @@ def of(spec: Spec) -> Checks:
 
 
 class Checks:
-    """Logins from before a fault, and what was tried with them afterwards."""
+    """Logins from before a fault, and the results of using them afterwards. This base class does nothing."""
 
     def __init__(self) -> None:
         self._tokens: list[Tokens] = []
@@ -99,7 +99,9 @@ class Checks:
     async def _try(
         self, whose: str, what: str, act: Callable[[], Awaitable[Any]], within_s: float | None = WITHIN_S
     ) -> None:
-        start, outcome, reason = time.monotonic_ns(), "ok", ""
+        """Run one check, and record it as an operation: `whose` names the login, and `what` the request."""
+        outcome: Outcome = "ok"
+        start, reason = time.monotonic_ns(), ""
         try:
             async with asyncio.timeout(within_s):
                 await act()
@@ -109,8 +111,9 @@ class Checks:
             outcome, reason = "fail", str(error)
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             outcome, reason = "unknown", type(error).__name__
-        known: Outcome = outcome  # type: ignore[assignment]
-        self._tried.append(Operation(whose, what, f"{whose}, {what}", start, start, time.monotonic_ns(), known, reason))
+        self._tried.append(
+            Operation(whose, what, f"{whose}, {what}", start, start, time.monotonic_ns(), outcome, reason)
+        )
 
 
 class OpenIdSessions(Checks):
@@ -150,13 +153,13 @@ class Sessions(Checks):
         self._route, self._context = route, route.trust()
         self._people = [replace(each, scope=f"{each.scope} offline_access") for each in people(route)[:3]]
         self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
-        self._spent = Tokens("", "")
+        self._replaced = Tokens("", "")
 
     async def _begin(self) -> None:
         tokens = [await self._log_in(person) for person in self._people]
         _, renewing, leaving = self._people
-        self._spent = tokens[1]
-        tokens[1] = renewed(await self._ask(refresh(renewing, self._spent)), self._spent)
+        self._replaced = tokens[1]
+        tokens[1] = renewed(await self._ask(refresh(renewing, self._replaced)), self._replaced)
         check("revocation", await self._ask(revoke(leaving, tokens[2])))
         if self._route.forms:
             steps, attempt = login_forms.login(self._people[0]), Attempt("session", 0, 0, WITHIN_S)
@@ -167,7 +170,7 @@ class Sessions(Checks):
         await self._try_what_is_valid("a session", self._people[0], self._tokens[0])
         await self._try_what_is_valid("a renewed login", self._people[1], self._tokens[1])
         await self._try_what_is_refused("a revoked login", self._people[2], self._tokens[2])
-        await self._try_what_is_refused("a replaced token", self._people[1], self._spent)
+        await self._try_what_is_refused("a replaced token", self._people[1], self._replaced)
         if self._route.forms:
             await self._try("a login by the forms", "userinfo", lambda: self._must_work(userinfo(self._tokens[3])))
 

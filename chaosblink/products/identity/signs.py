@@ -1,4 +1,4 @@
-"""What `chaosblink describe` knows about Keycloak and ZITADEL."""
+"""Lets `chaosblink describe` recognize Keycloak and ZITADEL, and guess their issuer for a first platform file."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ INSTALLERS = (
 
 
 class IdentitySigns(Signs):
-    """Also proposes the issuer."""
+    """Proposes the issuer and the CA from the definition of a container."""
 
     def settings(self, facts: ContainerFacts) -> dict[str, Guess]:
         """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
@@ -54,7 +54,7 @@ class IdentitySigns(Signs):
         return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
 
     def uses_tls(self, facts: ContainerFacts) -> bool:
-        """Go by the port."""
+        """Return whether the server listens on the usual port for TLS."""
         return facts.port == TLS_PORT
 
 

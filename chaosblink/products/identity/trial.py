@@ -1,4 +1,7 @@
-"""Tries the logins of a platform file. A problem quotes the provider, and never a secret."""
+"""Tries each test user's login before a run, and tells the user what to correct if one fails.
+
+A message quotes the provider's own words, and never a secret.
+"""
 
 from __future__ import annotations
 
@@ -36,11 +39,11 @@ REMEDIES = {
     "^authorize:no-forms": "this application uses login v2, which needs login_client_token instead of `login: forms`",
     "^page:": "check login_service, and the logs of its pods",
 }
-"""What to do about `STEP:STATUS the provider's words`; the first pattern that they contain counts."""
+"""The remedy for a failed login, by a pattern for `STEP:STATUS message`. The first one that matches counts."""
 
 
 def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
-    """Log each test user in once; return a line for the first who fails, and how they log in."""
+    """Log each test user in once. Return a line for the first that fails, or else the way in which they log in."""
     provider = OpenIdPath(route)
     problem = asyncio.run(_logins(provider, route))
     return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.way})
@@ -57,19 +60,21 @@ def too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
 
 
 async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
+    """Return why the provider cannot be reached, or why a test user cannot log in; empty if all can."""
     attempt, who = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery"), ""
     try:
-        found = await asyncio.wait_for(
+        configuration = await asyncio.wait_for(
             provider.ask(Request("discovery", "GET", discovery(route.issuer))), REACHED_WITHIN_S
         )
-        check("discovery", found)
+        check("discovery", configuration)
         for number, account in enumerate(provider.accounts, start=1):
             who = f"test user {number} cannot log in: "
             await asyncio.wait_for(provider.log_in_and_out(account, attempt), LOGIN_WITHIN_S)
     except LoginFailed as error:
-        said = provider.without_secrets(error.said)
-        fitting = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {said}", re.IGNORECASE))
-        return "; ".join(filter(None, (who + str(error) + (f' "{said}"' if said else ""), next(fitting, ""))))
+        message = provider.without_secrets(error.said)
+        fitting = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {message}", re.IGNORECASE))
+        problem = f'{who}{error} "{message}"' if message else f"{who}{error}"
+        return "; ".join(filter(None, (problem, next(fitting, ""))))
     except TimeoutError:
         if not who:
             return f"its pods answer, but its Service does not; check service, and {POLICIES}"

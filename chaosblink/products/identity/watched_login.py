@@ -1,4 +1,9 @@
-"""One login that is held through a fault, and the test of whether the provider would have ended it anyway."""
+"""One login that is held through a fault, to see whether the fault logs users out.
+
+A provider also ends logins by its own rules: after a lifetime, at a limit of sessions, or when a refresh token is used
+twice. So if the login is gone, `must_work` repeats the same treatment on a second login without a fault. The fault is
+blamed only if that one survives.
+"""
 
 from __future__ import annotations
 
@@ -76,13 +81,14 @@ class WatchedLogin:
         await self._use()
         if not self._refusal:
             return
-        if why := self._expired() or await self._compared():
+        if why := self._expired() or await self._rule_that_also_ends_it():
             raise EndedAnyway(OWN_RULE + why)
-        said = self._provider.without_secrets(self._refusal.said)
-        raise LoginFailed(f'{self._refusal} "{said}"' if said else str(self._refusal))
+        message = self._provider.without_secrets(self._refusal.said)
+        raise LoginFailed(f'{self._refusal} "{message}"' if message else str(self._refusal))
 
     @property
     def _expires(self) -> float:
+        """When the login ends unless it is renewed, on the monotonic clock."""
         return self._renewed + self.tokens.lasts_s - ROUNDING_S if self.tokens.lasts_s else math.inf
 
     def _renew_in_time(self) -> None:
@@ -123,13 +129,14 @@ class WatchedLogin:
         self.opened[:] = [self._provider.ledger.opened(self._account["username"], ending, self.opened[0])]
 
     def _expired(self) -> str:
+        """Return a reason if the refusal came after the lifetime that the provider had stated."""
         if self._refused_at < self._expires:
             return ""
         what = "session" if self.tokens.refresh_token else "access token"
         age = self._renewed + self.tokens.lasts_s - self._began
         return f"the {what} reached the lifetime that the provider had stated, after {age:.0f} s; raise that lifetime"
 
-    async def _compared(self) -> str:
+    async def _rule_that_also_ends_it(self) -> str:
         """Return the provider's rule that also ends a second login without a fault; empty if there is none."""
         twin = WatchedLogin(self._provider)
         try:
@@ -149,6 +156,7 @@ class WatchedLogin:
         return ""
 
     async def _pushed_out(self, others: int) -> bool:
+        """Return whether this login ends after so many other logins of its user."""
         crowd = WatchedLogin(self._provider)
         try:
             for _ in range(others):
@@ -158,11 +166,13 @@ class WatchedLogin:
         return await self._ends_within(0)
 
     async def _ends_within(self, seconds: float) -> bool:
+        """Return whether this login is refused after so many seconds, before its stated lifetime is over."""
         await asyncio.sleep(seconds)  # the time itself is what is tested
         await self._use()
         return bool(self._refusal) and not self._expired()
 
     async def _is_accepted_once(self) -> bool:
+        """Return whether this login is refused when it uses a refresh token for the second time."""
         spent = self.tokens
         await self._renew()
         self.tokens = spent

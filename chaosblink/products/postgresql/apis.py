@@ -1,4 +1,9 @@
-"""Reads the HTTP APIs of Patroni and etcd, with or without TLS and a login."""
+"""Reads the HTTP APIs of Patroni and etcd, for the rules that predict a failover of PostgreSQL.
+
+The user rarely says whether an API has TLS, so both schemes are tried. A login is sent only if the server asks for it.
+`service` holds the user's settings and secrets, under names such as `patroni_password` or `etcd_ca.crt`, and `product`
+is that prefix. `NotChecked` tells the user which of them is missing.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +32,7 @@ Json = dict[str, Any]
 CONNECT_S = 0.9
 """Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
 _TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
-_UNKEPT = httpx.Limits(max_keepalive_connections=0)
+_NO_KEEPALIVE = httpx.Limits(max_keepalive_connections=0)
 """A login gets a new connection, whose certificate is checked first."""
 _PAGES = ("/patroni", "/cluster", "/config")
 _INSIDE = """import http.client as h, json, ssl, sys
@@ -36,7 +41,10 @@ def pages(link): return {path: get(link, path) for path in sys.argv[2:]}
 try: said = pages(h.HTTPConnection(sys.argv[1], timeout=2))
 except Exception: said = pages(h.HTTPSConnection(sys.argv[1], timeout=2, context=ssl._create_unverified_context()))
 print(json.dumps(said))"""
-"""It asks the server's own loopback, for which no certificate is issued, and sends no secret."""
+"""A script that prints Patroni's pages from within its container or machine, if we cannot reach its port.
+
+It asks the loopback, for which no certificate is issued, and sends no secret.
+"""
 
 
 @dataclass(frozen=True)
@@ -130,11 +138,11 @@ def ask_etcd_as_user(service: Service, at: Address, path: str) -> Json:
 def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
     context = _trust(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname |= checks_name
-    return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False)
+    return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_NO_KEEPALIVE, trust_env=False)
 
 
 def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Json:
-    """Send the login only to a server that asks for it."""
+    """Return the JSON of one path. The login is sent only if the server asks for it."""
     answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
     needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
     refused, url = partial(NotChecked, grant=f"give the account a valid {needs}"), api.base_url
@@ -157,14 +165,14 @@ def _page(api: httpx.Client, method: str, path: str, service: Service, product: 
 
 
 def _schemes(service: Service, product: str) -> tuple[str, ...]:
-    """An API that has a CA of its own never gets its login in plain text."""
+    """Return the schemes to try. An API that has a CA of its own never gets its login in plain text."""
     if service.has(f"{product}_ca.crt"):
         return ("https",)
     return ("https", "http") if service.ca_file else ("http", "https")
 
 
 def _trust(service: Service, product: str) -> ssl.SSLContext:
-    """Accept any name from the user's own CA, as for the database servers, which are asked by their addresses."""
+    """Return the TLS context for an API. With the user's own CA any name is accepted, since we ask by address."""
     context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), service.files
     try:
         trusted = service.value(f"{product}_ca.crt") or service.value("ca.crt") or system_certificates()
@@ -187,7 +195,7 @@ def _is_public(trusted: str) -> bool:
 
 @dataclass(frozen=True)
 class PatroniPages:
-    """Reads one Patroni's status, its view of the cluster and its configuration; nothing if it does not answer."""
+    """A reader for one Patroni's status, its view of the cluster and its configuration. Silence gives no pages."""
 
     at: Address
     is_a_guess: bool = False
@@ -214,6 +222,7 @@ class PatroniPages:
         return {}
 
     def _from_here(self, target: Target, server: Instance) -> Address | None:
+        """Return the API's address from this machine; None if another server's Patroni might answer there."""
         if self.at.host:
             return self.at
         forwarded = target.forwarded(server, self.at.port)

@@ -1,4 +1,9 @@
-"""Writes to PostgreSQL through stock clients with their own defaults and the user's timeouts."""
+"""Writes to PostgreSQL through psycopg_pool and SQLAlchemy, to show what a fault does to an ordinary application.
+
+These *stock clients* keep their library's defaults, apart from the timeouts that the user has set. Each function
+returns a `Write`, which inserts one row with a new id, and returns that id with the server that committed it. After the
+fault, every such id must still be there.
+"""
 
 from __future__ import annotations
 
@@ -20,33 +25,36 @@ from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE
 
 INSERT = f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING {IDENTITY}, id"
+"""Inserts nothing if too many of our writes already wait on the server (`sweeper.py`)."""
 
 
 def psycopg_pool_client(spec: Spec) -> Write:
     """Return a write through psycopg's own pool, which checks each connection before use."""
     check = psycopg_pool.ConnectionPool.check_connection
     pool = psycopg_pool.ConnectionPool(
-        connection_class=_renewing(spec), kwargs=_database(spec), min_size=2, check=check, open=True
+        connection_class=_renewing(spec), kwargs=_connection_options(spec), min_size=2, check=check, open=True
     )
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
         with pool.connection() as connection:
-            return _written(connection.execute(insert.encode(), {"run": spec.run, "id": stock_id()}).fetchone())
+            return _acknowledged(connection.execute(insert.encode(), {"run": spec.run, "id": stock_id()}).fetchone())
 
     return write
 
 
 def sqlalchemy_client(spec: Spec) -> Write:
     """Return a write through SQLAlchemy, whose pool checks each connection before use."""
-    engine = sqlalchemy.create_engine("postgresql+psycopg://", connect_args=_database(spec), pool_pre_ping=True)
+    engine = sqlalchemy.create_engine(
+        "postgresql+psycopg://", connect_args=_connection_options(spec), pool_pre_ping=True
+    )
     connect = _renewing(spec).connect
     sqlalchemy.event.listen(engine, "do_connect", lambda _dialect, _record, words, options: connect(*words, **options))
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
         with engine.begin() as connection:
-            return _written(connection.exec_driver_sql(insert, {"run": spec.run, "id": stock_id()}).fetchone())
+            return _acknowledged(connection.exec_driver_sql(insert, {"run": spec.run, "id": stock_id()}).fetchone())
 
     return write
 
@@ -70,13 +78,14 @@ def _renewing(spec: Spec) -> type[psycopg.Connection[Any]]:
     return Renewing
 
 
-def _written(row: Sequence[Any] | None) -> Acknowledged:
+def _acknowledged(row: Sequence[Any] | None) -> Acknowledged:
     if row is None:
         raise Refused("too-many-waiting")
     return Acknowledged(*row)
 
 
-def _database(spec: Spec) -> dict[str, object]:
+def _connection_options(spec: Spec) -> dict[str, object]:
+    """Return the connection parameters of a stock client."""
     route = PostgresqlRoute.of(spec)
     name = own_sweeper().name  # a stock client's COMMIT cannot be marked for the sweeper
     hosts, ports = (",".join(map(str, each)) for each in zip(*entrances(route.address, route.port), strict=True))
@@ -92,7 +101,7 @@ def _database(spec: Spec) -> dict[str, object]:
 
 def make_table(spec: Spec) -> None:
     """Create the table for the writes to PostgreSQL if it is missing."""
-    with psycopg.connect(**_database(spec)) as connection:  # type: ignore[arg-type]
+    with psycopg.connect(**_connection_options(spec)) as connection:  # type: ignore[arg-type]
         connection.execute(PostgresqlRoute.of(spec).sql(TABLE).encode())
 
 

@@ -1,8 +1,9 @@
-"""Keeps a process's connections to one address within a limit, including those that it has given up.
+"""Limits our connections to one PostgreSQL address, so that an outage does not fill the user's `max_connections`.
 
-A pooler does not read from a client that waits, and neither does a session that waits for a lock or a standby. They
-hold its connection although it is closed. So a connection counts until the server has answered or closed it too.
-That happens when the outage ends, and the next write then starts at once.
+During an outage our writes time out, and we open new connections. But a pooler does not read from a client that waits,
+and neither does a session that waits for a lock or a standby. They keep the connection although we have closed it. So
+an abandoned connection counts against the limit until the server has closed it too. That happens when the outage ends,
+and the next write then starts at once.
 """
 
 from __future__ import annotations
@@ -25,12 +26,12 @@ from chaosblink.products.postgresql.issuer import SSL_REQUEST
 
 Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 Options = dict[str, Any]
-_PATIENT = {"connect_timeout": 86_400}
-"""Leaves it to the budget when a login is given up."""
+_NO_TIMEOUT = {"connect_timeout": 86_400}
+"""Turns off libpq's own timeout, because the budget must keep counting a login that its client has given up."""
 _LOOK_EVERY_S = 0.02
 """Seconds between two looks at the abandoned connections, while a client waits for room."""
-_SLOW_LOGIN_S, _GREETS_WITHIN_S = 0.5, 1.0
-"""Seconds after which a login makes us ask whether the server accepts connections at all, and for its answer."""
+_SLOW_LOGIN_S, _LIVENESS_TIMEOUT_S = 0.5, 1.0
+"""After the first time, a slow login makes us test whether the server is alive. The second limits that test."""
 LOGIN_REFUSED = "authentication failed"
 
 
@@ -46,27 +47,32 @@ class Budget:
         self._reserve, self._served_at = limit // 5, time.monotonic()
         self._in_use: WeakSet[Connection] = WeakSet()
         self._logins: set[asyncio.Task[Connection]] = set()
+        """The logins under way."""
         self._giving_up: set[asyncio.Task[None]] = set()
+        """A task for each login that its client has stopped waiting for."""
         self._abandoned: list[socket.socket] = []
-        self._line: list[object] = []
-        self._greeting: asyncio.Task[bool] | None = None
-        self._greeted_at = -inf
+        """Copies of the sockets of cut connections, which show when the server closes its end."""
+        self._queue: list[object] = []
+        """A token for each client that waits for room, the newest last."""
+        self._liveness: asyncio.Task[bool] | None = None
+        """The latest test of whether the server accepts connections at all."""
+        self._tested_at = -inf
         self._lock = threading.Lock()  # questions come from several threads, each with its own event loop
 
     async def connect(self, log_in: Callable[[], Coroutine[Any, Any, Connection]], counts: bool) -> Connection:
         """Wait for room and log in. Unless the connection `counts`, it takes room only once it is abandoned."""
-        await self._room()
-        login, greeting = asyncio.create_task(log_in()), None
+        await self._wait_for_room()
+        login, liveness = asyncio.create_task(log_in()), None
         self._logins.add(login)
         try:
             if not (await asyncio.wait([login], timeout=_SLOW_LOGIN_S))[0]:
-                greeting = self._greet()
+                liveness = self._test_liveness()
                 await asyncio.wait([login])
         except asyncio.CancelledError:
             if login.cancelling():  # the event loop is ending
                 self._logins.discard(login)
             else:
-                self._giving_up.add(rest := asyncio.create_task(self._give_up(login, greeting)))
+                self._giving_up.add(rest := asyncio.create_task(self._give_up(login, liveness)))
                 rest.add_done_callback(partial(self._forget, login))
             raise
         self._logins.discard(login)
@@ -82,28 +88,32 @@ class Budget:
 
     def served(self) -> None:
         """Note that a write has succeeded."""
-        self._reserve, self._served_at = (self._limit - self._held() - len(self._giving_up)) // 5, time.monotonic()
+        self._reserve, self._served_at = (
+            (self._limit - self._still_held() - len(self._giving_up)) // 5,
+            time.monotonic(),
+        )
 
     @property
     def is_spent(self) -> bool:
         """Whether clients wait because of connections that the server still holds."""
-        return bool(self._line and (self._abandoned or self._giving_up))
+        return bool(self._queue and (self._abandoned or self._giving_up))
 
-    async def _room(self) -> None:
-        """Wait for room. As in `Kept`, the newest client goes first, because the oldest has no time left."""
-        self._line.append(turn := object())
+    async def _wait_for_room(self) -> None:
+        """Wait until a connection is free. The newest client goes first, because the oldest has no time left."""
+        self._queue.append(turn := object())
         try:
-            while not (self._line[-1] is turn and self._has_room()):
+            while not (self._queue[-1] is turn and self._has_room()):
                 await asyncio.sleep(_LOOK_EVERY_S)
         finally:
-            self._line.remove(turn)
+            self._queue.remove(turn)
 
     def _has_room(self) -> bool:
+        # 1 after 4 s without service, 2 after 8 s, 3 after 16 s
         released = int(log2(max(1, (time.monotonic() - self._served_at) / 2)))
-        used = self._held() + len(self._logins) + sum(not each.closed for each in self._in_use)
+        used = self._still_held() + len(self._logins) + sum(not each.closed for each in self._in_use)
         return used < self._limit - max(0, self._reserve - released)
 
-    def _held(self) -> int:
+    def _still_held(self) -> int:
         """Return how many abandoned connections the server holds. Keepalives end those to a machine that is gone."""
         with self._lock:
             for each in list(self._abandoned):
@@ -114,12 +124,13 @@ class Budget:
                     each.close()
             return len(self._abandoned)
 
-    async def _give_up(self, login: asyncio.Task[Connection], greeting: asyncio.Task[bool] | None) -> None:
-        """Count a login to its end if a server holds it, as a paused PgBouncer does before its `auth_query`.
+    async def _give_up(self, login: asyncio.Task[Connection], liveness: asyncio.Task[bool] | None) -> None:
+        """Keep counting an abandoned login until it ends, if the server is alive and so still holds it.
 
-        A frozen server accepts no connection. To count its logins would leave no room to find its successor.
+        A paused PgBouncer does that before its `auth_query`. A frozen server accepts no connection, and to count its
+        logins would leave no room to find its successor.
         """
-        if login.done() or await asyncio.shield(greeting or self._greet()) or login.done():
+        if login.done() or await asyncio.shield(liveness or self._test_liveness()) or login.done():
             with suppress(psycopg.Error):
                 await (await login).close()
 
@@ -128,19 +139,19 @@ class Budget:
         self._logins.discard(login)
         self._giving_up.discard(giving_up)
 
-    def _greet(self) -> asyncio.Task[bool]:
-        """Return the present or a recent greeting, or else start one."""
-        last, now = self._greeting, time.monotonic()
+    def _test_liveness(self) -> asyncio.Task[bool]:
+        """Return a test of whether the server is alive. A running or a recent test is reused."""
+        last, now = self._liveness, time.monotonic()
         is_ours = last and last.get_loop() is asyncio.get_running_loop()
-        if not last or not is_ours or (last.done() and now - self._greeted_at > _SLOW_LOGIN_S):
+        if not last or not is_ours or (last.done() and now - self._tested_at > _SLOW_LOGIN_S):
             last = asyncio.create_task(self._accepts())
-            self._greeting, self._greeted_at = last, now
+            self._liveness, self._tested_at = last, now
         return last
 
     async def _accepts(self) -> bool:
         """Ask whether the server speaks TLS, which even a paused pooler answers at once."""
         with suppress(OSError):
-            async with asyncio.timeout(_GREETS_WITHIN_S):
+            async with asyncio.timeout(_LIVENESS_TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(*self._place)
                 try:
                     writer.write(SSL_REQUEST)
@@ -187,7 +198,7 @@ class Budgets:
             _budgets[key] = Budget(*place, self._limit)
         try:
             async with asyncio.timeout(options["connect_timeout"]):
-                made = await _budgets[key].connect(partial(log_in, **options | _PATIENT), self._counts)
+                made = await _budgets[key].connect(partial(log_in, **options | _NO_TIMEOUT), self._counts)
         except TimeoutError:
             raise psycopg.errors.ConnectionTimeout("connection timeout expired") from None
         self._of[made] = _budgets[key]
@@ -195,5 +206,6 @@ class Budgets:
 
 
 def split_by_host(options: Options) -> list[Options]:
+    """Split libpq's parameters with lists of hosts and ports into one set for each host."""
     lists = {key: str(options[key]).split(",") for key in ("host", "hostaddr", "port") if key in options}
     return [options | {key: each[n % len(each)] for key, each in lists.items()} for n in range(len(lists["host"]))]

@@ -1,4 +1,9 @@
-"""Asks libpq what the caller's variables and service file add to a connection, without connecting."""
+"""Asks libpq which connection parameters it would take from the user's PG* variables and service file.
+
+With them, our clients can reach a server, and protect the password, as the user's own `psql` would. libpq has no call
+that only resolves its settings. So we start a connection with one invalid parameter, which fails before it opens a
+socket, and read the other parameters from it.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +40,7 @@ def resolved(written: Mapping[str, str]) -> dict[str, str]:
         if _STOP not in (error := " ".join(link.error_message.decode(errors="replace").split())):
             raise ValueError(f"libpq refuses its settings ({error}); correct the URL, the service file or PG*")
         chosen = (each for each in link.info if each.val and each.val != each.compiled)
-        found = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
+        parameters = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
     finally:
         link.finish()
-    return {name: value for name, value in found.items() if name != _STOP and value != _UNSET}
+    return {name: value for name, value in parameters.items() if name != _STOP and value != _UNSET}

@@ -1,4 +1,10 @@
-"""The rules for PostgreSQL in manifests, and the values that repair Bitnami's postgresql-ha and CloudNativePG."""
+"""The chart rules for PostgreSQL, with repairs for Bitnami's postgresql-ha and for CloudNativePG.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
+a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
+as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
+values from `_repairs` that would fix a violation.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +31,15 @@ from chaosblink.conformance.charts.rules import (
 from chaosblink.recording.chart_results import FAIL_OVER
 
 KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
+"""The experiments that would prove a violation on a real cluster."""
 _MANAGER = re.compile("(?i)repmgr|patroni|spilo|pg_autoctl|stolon")
 _STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']?(?:(?:ANY|FIRST) +)?"?([^\s'"])""")
+"""A `synchronous_standby_names` that is set. The group is the number of standbys, or a name's first letter."""
 _POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 
 def _operated(one: Object) -> list[dict[str, Any]]:
-    """Return the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
+    """Return stand-ins for the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
     if not text_at(one.data, "apiVersion").startswith("postgresql.cnpg.io/") or one.kind not in ("Cluster", "Pooler"):
         return []
     metadata, labels = mapping_at(one.data, "metadata"), {"cnpg.io/cluster": one.name, "cnpg.io/podRole": "instance"}
@@ -52,11 +60,12 @@ def _operated(one: Object) -> list[dict[str, Any]]:
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
+    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if pods.comes_from("cluster.yaml") and pods.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
-        one = {"method": "any", "number": 1} | ({"dataDurability": "required"} if _is_lenient(pods) else {})
+        synchronous_one = {"method": "any", "number": 1} | ({"dataDurability": "required"} if _is_lenient(pods) else {})
         cluster: dict[str, Values] = {
             "three": {"instances": 3},
-            "synchronous": {"instances": max(3, pods.replicas), "postgresql": {"synchronous": one}},
+            "synchronous": {"instances": max(3, pods.replicas), "postgresql": {"synchronous": synchronous_one}},
             "apart": {"affinity": {"enablePodAntiAffinity": True}},
             "budget": {"enablePDB": True},
             "fsync": {"postgresql": {"parameters": {"fsync": "on"}}},
@@ -89,7 +98,7 @@ CHART_SUPPORT = ChartSupport(
 
 
 def _clusters(release: ChartRelease, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
-    """Yield the first server and all that hold data, for each cluster with at least so many."""
+    """Yield each cluster with at least so many pods as its main container, and all its containers that hold data."""
     for servers in release.sets("postgresql"):
         data = [box for box in servers if box.variable("REPMGR_NODE_TYPE") != "witness"]
         if pod_count(data) >= least:
@@ -104,6 +113,7 @@ def _is_off(server: Container, name: str) -> bool:
 
 
 def _is_lenient(pods: Workload) -> bool:
+    """Return whether CloudNativePG lets a primary commit alone when it has lost its standbys."""
     return text_at(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
 
 
@@ -177,7 +187,7 @@ def quorum(release: ChartRelease) -> ChartFindings:
             yield HOLDS if pod_count(servers) > 2 else Violation(why, values=values)
 
 
-def _waits_for(server: Container) -> int:
+def _standbys_per_commit(server: Container) -> int:
     """Return for how many standbys a commit waits."""
     if cluster := mapping_at(server.workload.operated, "spec"):
         return int_at(cluster, "postgresql", "synchronous", "number") or int_at(cluster, "maxSyncReplicas")
@@ -203,7 +213,7 @@ def synchronous(release: ChartRelease) -> ChartFindings:
         elif _is_lenient(pods):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
             yield Violation(why, "set it to `required`", values)
-        elif _waits_for(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
+        elif _standbys_per_commit(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
             yield HOLDS
         elif is_bitnami_sync:
             why = f"`syncReplication` configures only the first start of the first primary of {server}"
@@ -227,7 +237,7 @@ def spare_standby(release: ChartRelease) -> ChartFindings:
         own = mapping_at(server.workload.operated, "spec", "postgresql", "synchronous")
         is_required = own and not _is_lenient(server.workload)
         is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
-        if (needed := _waits_for(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
+        if (needed := _standbys_per_commit(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
             why = f"a commit in {server} waits for {needed} of {pod_count(servers) - 1} standbys"
             values = release.repair(server.workload, "synchronous" if own else "three")
             yield HOLDS if needed <= pod_count(servers) - 2 else Violation(why, values=values)

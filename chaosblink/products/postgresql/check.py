@@ -1,4 +1,8 @@
-"""Asks PostgreSQL what the suite's tables and sessions would do there. It commits nothing."""
+"""Checks before a run that our tables and sessions can work on a user's PostgreSQL, and would harm nothing there.
+
+A run creates scratch tables, and holds a few dozen sessions. An `Obstacle` forbids it, such as a publication that would
+send those tables to a subscriber. A `Concern` is only a warning. This check commits nothing.
+"""
 
 from __future__ import annotations
 
@@ -20,21 +24,23 @@ from chaosblink.products.postgresql.writer import ACCOUNTS, OPEN_ACCOUNTS, TABLE
 Link = psycopg.Connection[Any]
 
 THROUGH_SERVICE = 16
-"""Sessions that the clients hold through the Service at once: kept, new and patient ones, and the stock clients'."""
+"""How many sessions our clients hold at once through the address that applications use."""
 SESSIONS = THROUGH_SERVICE + 8
-"""Those, and the direct ones of patient writers, observer and sweepers."""
+"""Those, and the sessions that go directly to the server."""
 ANSWER_WITHIN_S = 5.0
 SHORTEST_TIMEOUT_MS = 1000
 """A shorter timeout may end a write, or a session between two writes, without any fault."""
 ELSEWHERE = "set dbname to a database of its own on these servers"
+"""The usual remedy."""
 
 WAL_POSITIONS = "SELECT pg_current_wal_flush_lsn()::text, pg_current_wal_lsn(), pg_last_wal_replay_lsn()"
 OF_FOLLOWERS = {
     "whether standbys are attached": "SELECT pg_stat_get_wal_receiver()",
     "how far standbys lag, so they count as redundant once they answer": WAL_POSITIONS,
 }
+"""The queries about standbys that a run needs, each by what stays unknown if the account may not ask it."""
 SWEEPING = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = 0"
-"""It needs the sweeper's rights, and cancels nothing."""
+"""Tests the right to cancel abandoned writes (`sweeper.py`), and cancels nothing."""
 PUBLICATIONS = (
     "SELECT DISTINCT pubname FROM pg_publication_tables WHERE schemaname = current_schema() AND tablename ^@ %s"
 )
@@ -82,29 +88,30 @@ SELECT 'the connection limit of database ' || datname, datconnlimit,
 FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0 AND current_setting('is_superuser') = 'off'
 ORDER BY 3 LIMIT 1
 """
+"""The name, the value and the free connections of the tightest limit."""
 
 
 def concerns(
     route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand, budget: int = WAITING_LIMIT
 ) -> Iterator[Concern]:
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
-    found: list[Concern] = []
+    raised: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
         with route.connect(server) as link:
-            found += _if_allowed("logical replication slots", _slots(link))
+            raised += _if_allowed("logical replication slots", _slots(link))
     with route.connect(leader) as link:
-        found += _if_allowed("the account's timeouts", _timeouts(link))
+        raised += _if_allowed("the account's timeouts", _timeouts(link))
         link.execute("SET statement_timeout = 0")
-        found += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
-        found += _if_allowed("the password's expiry", _password(link, route, demand))
-        found += _if_allowed("free connections", _free_sessions(link, budget))
-        found += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
-        found += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
+        raised += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
+        raised += _if_allowed("the password's expiry", _password(link, route, demand))
+        raised += _if_allowed("free connections", _free_sessions(link, budget))
+        raised += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
+        raised += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
         for what, query in OF_FOLLOWERS.items() if len(servers) > 1 else ():
-            found += _if_allowed(what, _tried(link, query))
-        if not any(isinstance(each, Obstacle) for each in found):
-            found += [*_rehearsal(link, route), *_service(route)]
-    yield from found
+            raised += _if_allowed(what, _tried(link, query))
+        if not any(isinstance(each, Obstacle) for each in raised):
+            raised += [*_rehearsal(link, route), *_service(route)]
+    yield from raised
 
 
 def _if_allowed(what: str, asking: Iterable[Concern]) -> list[Concern]:
@@ -116,6 +123,7 @@ def _if_allowed(what: str, asking: Iterable[Concern]) -> list[Concern]:
 
 
 def _tried(link: Link, query: str) -> Iterator[Concern]:
+    """Run a query only to see whether it is refused. It is a generator, so that it runs within `_if_allowed`."""
     link.execute(query.encode())
     yield from ()
 
@@ -130,6 +138,7 @@ def _optional(link: Link, query: str, *values: object) -> str:
 
 
 def _names(link: Link, query: str, *values: object) -> str:
+    """Return the first column of a query's rows, joined by commas."""
     return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
 
 
@@ -176,7 +185,11 @@ def _timeouts(link: Link) -> Iterator[Concern]:
 
 
 def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Concern]:
-    """Allow a leased account if its file names the next one, and a lasting role owns our tables."""
+    """Yield a concern if the password expires during the run.
+
+    An account that Vault leases may expire, provided that its file then names the next one, and that a lasting role
+    owns our tables.
+    """
     if not link.pgconn.used_password or not (end := _names(link, PASSWORD, demand.run_s)):
         return
     expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
@@ -223,6 +236,7 @@ def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
 
 
 def _cure(error: psycopg.Error, triggers: str) -> str:
+    """Return the end of a message with the remedy for a failed rehearsal; empty if none is known."""
     if triggers and error.diag.context:
         return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
     no_schema = isinstance(error, psycopg.errors.InvalidSchemaName)
@@ -252,9 +266,9 @@ def _service(route: PostgresqlRoute) -> Iterator[Concern]:
 
 
 def _refused_session(opened: int, error: Exception) -> str:
-    said = f"no answer within {ANSWER_WITHIN_S:g} s" if isinstance(error, TimeoutError) else one_line(error)
-    if "statement pooling" in said:
-        return f"the service answers: {said}; the stock clients need a pool_mode of transaction or session"
+    reply = f"no answer within {ANSWER_WITHIN_S:g} s" if isinstance(error, TimeoutError) else one_line(error)
+    if "statement pooling" in reply:
+        return f"the service answers: {reply}; the stock clients need a pool_mode of transaction or session"
     need = f"the clients need {THROUGH_SERVICE} and would lock your applications out"
     fix = "raise the pooler's limit or pool size within max_connections (PgBouncer needs a reload, PgPool a restart)"
-    return f"the service takes only {opened} more connections ({said}); {need}, so {fix}"
+    return f"the service takes only {opened} more connections ({reply}); {need}, so {fix}"

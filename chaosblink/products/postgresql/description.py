@@ -1,6 +1,8 @@
-"""What a platform file may say about PostgreSQL, how `describe` finds it, and what its errors mean for the user.
+"""What the user sees of PostgreSQL: its entry in a platform file, how `describe` finds it, and advice on errors.
 
-To support another operator, add it to INSTALLERS.
+- `PostgresqlEntry` declares the keys of the entry, and reads them from a connection URL.
+- `SIGNS` lets `chaosblink describe` recognize the servers. To support another operator, add it to `INSTALLERS`.
+- `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
 """
 
 from __future__ import annotations
@@ -59,6 +61,7 @@ _FOR_APIS = (
     *("patroni_username", "patroni_password", "patroni_ca.crt", "patroni_cert", "patroni_key"),
     *("etcd_username", "etcd_password", "etcd_ca.crt", "etcd_cert", "etcd_key"),
 )
+"""The optional logins and TLS files for the APIs of Patroni and etcd."""
 _PORT = r"(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])"
 _HOST = r"(?:[\w.-]+|\[[\da-fA-F:]+\])"
 _URL = rf"(?:https?://{_HOST}(?::{_PORT})?(?:/|/patroni)?|{_HOST}:{_PORT})"
@@ -76,9 +79,10 @@ _USUAL_KEY = "~/.postgresql/postgresql.key"
 
 
 class PostgresqlEntry(Entry):
-    """An application's account and database.
+    """The keys for PostgreSQL in a platform file: above all, an application's account and database.
 
-    With an administrator, `standbys: synchronous` demands that every standby counts for commits and has a slot.
+    With an administrator's account, `standbys: synchronous` demands that every standby counts for commits and has a
+    slot.
     """
 
     settings: ClassVar = {
@@ -106,21 +110,25 @@ class PostgresqlEntry(Entry):
 
         The caller's variables and service file count where they protect the password.
         """
-        options, said = url.options, super().from_url(url)
-        said |= {"dbname": options.get("dbname") or url.path or url.username}
-        said |= {"target_session_attrs": "any"} if len(url.hosts) > 1 else {}
+        options, values = url.options, super().from_url(url)
+        values |= {"dbname": options.get("dbname") or url.path or url.username}
+        values |= {"target_session_attrs": "any"} if len(url.hosts) > 1 else {}
         if (schema := options.get("currentSchema") or options.get("schema") or "public") != "public":
             as_prisma = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
-            said |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
+            values |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
             if re.fullmatch(SECONDS.pattern, options.get(name, "")):
-                said[closest] = str(int(options[name]) * factor)
+                values[closest] = str(int(options[name]) * factor)
         own = as_libpq_parameters(options)
-        whole = _with_callers(own)
-        if not url.has_port and (port := whole.get("port")) and {port} != {str(each) for _, each in url.hosts}:
+        with_environment = _with_callers(own)
+        if (
+            not url.has_port
+            and (port := with_environment.get("port"))
+            and {port} != {str(each) for _, each in url.hosts}
+        ):
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
-        said |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(whole)
-        return {name: value for name, value in said.items() if value}
+        values |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(with_environment)
+        return {name: value for name, value in values.items() if value}
 
     @classmethod
     def from_caller(cls, written: Mapping[str, Any]) -> Values:
@@ -149,12 +157,14 @@ class PostgresqlEntry(Entry):
 
 
 def _with_callers(own: Values) -> Values:
-    """Return these parameters of libpq with what it takes from the caller's variables and service file."""
+    """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
     if "service" not in own and not any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS):
         return own
-    found = _callers_settings.resolved({name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own})
-    unused = () if found.get("sslmode") in TLS_MODES else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
-    return {name: value for name, value in found.items() if name not in unused} | own
+    protections = _callers_settings.resolved(
+        {name: own[name] for name in ("service", *SECURITY_PARAMETERS) if name in own}
+    )
+    unused = () if protections.get("sslmode") in TLS_MODES else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
+    return {name: value for name, value in protections.items() if name not in unused} | own
 
 
 def _protections(parameters: Values) -> Values:
@@ -162,14 +172,14 @@ def _protections(parameters: Values) -> Values:
     for name in (name for name, demand in UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
         step = "remove it from the URL, the service file and the PG* variables"
         raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
-    found = {
+    protections = {
         CA if name == "sslrootcert" else name: parameters[name] for name in SECURITY_PARAMETERS if parameters.get(name)
     }
-    if found.get("sslmode") not in TLS_MODES:
-        found.pop("sslmode", None)
-    elif CA not in found and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
-        found[CA] = usual
-    return {name: value for name, value in found.items() if (name, value) != (CA, "system")}
+    if protections.get("sslmode") not in TLS_MODES:
+        protections.pop("sslmode", None)
+    elif CA not in protections and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
+        protections[CA] = usual
+    return {name: value for name, value in protections.items() if (name, value) != (CA, "system")}
 
 
 def _with_prismas_ca(values: Values) -> Values:
@@ -180,7 +190,7 @@ def _with_prismas_ca(values: Values) -> Values:
 
 
 class PoolerEntry(Entry):
-    """Only its servers."""
+    """The keys for a pooler. They only say where it runs, because it uses PostgreSQL's account."""
 
     settings: ClassVar = {}
     has_service = has_data = takes_may_lose = False
@@ -237,7 +247,7 @@ INSTALLERS = (
 
 
 class PostgresqlSigns(Signs):
-    """Also proposes the user and the database."""
+    """Recognizes PostgreSQL, asks its servers, and proposes the user and the database."""
 
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door)
@@ -294,10 +304,13 @@ _HAS_WATCHDOG = 'ls -d "$1"* >/dev/null && { grep -qsa "[p]atroni" /proc/[0-9]*/
 
 
 class PostgresqlAdvice(Advice):
-    """Also explains lost writes."""
+    """Explains lost writes, PgBouncer's long refusals, and the danger of Patroni's watchdog."""
 
     def hazard(self, output_of: Callable[[list[str]], str]) -> str:
-        """Ask the host, because Patroni's API does not tell whether it uses a watchdog. By default, it does."""
+        """Return a warning if a fault could reboot the machine; `output_of` runs a command there.
+
+        Patroni's API does not tell whether it uses a watchdog. By default, it does if there is one.
+        """
         try:
             output_of(["sh", "-c", _HAS_WATCHDOG, "sh", WATCHDOG])
         except PlatformError:

@@ -1,4 +1,9 @@
-"""Finds the members of a PostgreSQL cluster: from Patroni's API, from repmgr's table, or along the replication."""
+"""Finds all members of a PostgreSQL cluster from one address, for `--from URL`.
+
+We log in as the user's `psql` would, and take the first of three sources that works: Patroni's API, repmgr's table of
+nodes, or the replication connections, which we follow from server to server. `clusters`, `members` and `cluster_id` are
+called by the engine (`ProductDiscovery` in discovery/members.py).
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 import httpx
@@ -47,7 +52,7 @@ from chaosblink.products.postgresql.parameters import (
 )
 from chaosblink.products.postgresql.readings import BEGIN, read_only_transaction
 from chaosblink.products.postgresql.server import IDENTITY, Postgresql
-from chaosblink.products.postgresql.survey import STANDBYS
+from chaosblink.products.postgresql.survey import STANDBYS_QUERY
 from chaosblink.system.environment import CALLERS
 
 _PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
@@ -65,7 +70,9 @@ SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(in
     EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
     (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
 """
-_FED = STANDBYS.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
+"""The fields of `_ServerReport` from `identity` on."""
+_STREAMING_STANDBYS = STANDBYS_QUERY.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
+"""The names and addresses of the standbys that stream from a server."""
 _UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
 _NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
 
@@ -87,27 +94,27 @@ class _Login:
             user = url.username or usual.get("user") or user or getpass.getuser()
             options = {key: usual[key] for key in SECURITY_PARAMETERS if key in usual} | own
             path = url.path or usual.get("dbname", "")
-            self._said = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
+            self._values = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
         except ValueError as error:
             raise PlatformError(str(error)) from None
-        self.password = self._said.pop("password", "") or usual.get("password", "")
+        self.password = self._values.pop("password", "") or usual.get("password", "")
         self._passfile, self._given = usual.get("passfile"), [host for host, _ in url.hosts]
-        self._mode = self._said.get("sslmode", "verify-ca" if CA in self._said else "prefer")
+        self._mode = self._values.get("sslmode", "verify-ca" if CA in self._values else "prefer")
         self.checks_names = self._mode == "verify-full"
-        if self._mode.startswith("verify") and CA not in self._said:
+        if self._mode.startswith("verify") and CA not in self._values:
             # Anybody can get a certificate from a public CA, so those count only together with the name.
             files = (CALLERS.get("SSL_CERT_FILE", ""), *(BUNDLES if self.checks_names else ()))
             if not (found := next((file for file in files if Path(file).is_file()), "")):
                 raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
-            self._said[CA] = found
+            self._values[CA] = found
 
     @contextmanager
     def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
         """Yield a read-only transaction, and keep a password that has come from the password file."""
-        said = self._said
-        options = libpq.parameters(host, port, said["username"], database or said["dbname"], self.password)
-        options |= libpq.secured(self._mode, said.get(CA, "")) | {"passfile": self._passfile}
-        options |= {key: said[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in said}
+        values = self._values
+        options = libpq.parameters(host, port, values["username"], database or values["dbname"], self.password)
+        options |= libpq.secured(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
+        options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
         with closing(libpq.connect_to_first_host(options, [] if host in self._given else self._given)) as link:
             self.password = link.info.password or ""
             link.execute(BEGIN)
@@ -116,20 +123,23 @@ class _Login:
 
     def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
         """Return the cluster of these members, with `more` keys in its entry."""
-        settings = {key: value for key, value in self._said.items() if key in PostgresqlEntry.settings}
-        files = {key: f"file:{Path(value).absolute()}" for key, value in self._said.items() if key not in settings}
+        settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
+        files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
         account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
         entry = {**machines(found), **settings, **more, "account": account | more.get("account", {})}
         return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})
 
 
 @dataclass(frozen=True)
-class _Seen:
+class _ServerReport:
     """What one server says about itself and its neighbours. Only a member of pg_monitor sees their addresses."""
 
     asked: Member
-    fed: list[Member]
+    """The address at which we reached it."""
+    standbys: list[Member]
+    """The standbys that stream from it."""
     upstream: list[Member]
+    """The server from which it streams, if any."""
     system: str
     """The system identifier, which all servers of a cluster share; empty if the account may not read it."""
     identity: str
@@ -137,6 +147,7 @@ class _Seen:
     cluster: str
     host: str | None
     client: str | None
+    """Our own address, as it sees that."""
     client_port: int | None
     port: int
     user: str
@@ -155,6 +166,16 @@ class _Seen:
         return self.reached(self.host or self.asked.host, self.port)
 
 
+class _PatroniCluster(NamedTuple):
+    """A cluster as Patroni's API shows it."""
+
+    name: str
+    members: list[Member]
+    """The leader comes first."""
+    keys: dict[str, Any]
+    """The keys with which a platform file's entry reaches that API."""
+
+
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster behind a connection URL or Patroni's API."""
     if url.scheme not in PostgresqlEntry.schemes:
@@ -165,16 +186,19 @@ def clusters(url: Url) -> list[Cluster]:
             raise PlatformError(
                 "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
             )
-        return [login.cluster(_first_seen(login, servers).cluster or name, found, _with_etcd(keys))]
+        return [login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd(keys))]
     login = _Login(url)
-    seen = _first_seen(login, url)
-    found, keys = _of_its_patroni(login, seen) or (_of_repmgr(login, seen) or _of_replication(login, seen, url), {})
-    keys = _with_etcd(keys) if seen.has_patroni else keys
-    if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):
+    report = _ask_first_server(login, url)
+    if from_patroni := _of_its_patroni(login, report):
+        found, keys = from_patroni
+    else:
+        found, keys = _of_repmgr(login, report) or _of_replication(login, report, url), {}
+    keys = _with_etcd(keys) if report.has_patroni else keys
+    if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):  # a list or a proxy, as clients use it
         keys["service"] = [authority(*each) for each in url.hosts]
     elif login.checks_names:  # its certificate has the name that the user typed
-        found = [x._replace(host=seen.asked.host) if is_a_member(*url.hosts[0], [x]) else x for x in found]
-    return [login.cluster(seen.cluster if seen.has_patroni else "", found, keys)]
+        found = [x._replace(host=report.asked.host) if is_a_member(*url.hosts[0], [x]) else x for x in found]
+    return [login.cluster(report.cluster if report.has_patroni else "", found, keys)]
 
 
 def cluster_id(servers: Postgresql, instance: Instance) -> str:
@@ -184,7 +208,7 @@ def cluster_id(servers: Postgresql, instance: Instance) -> str:
 
 
 def _system(link: psycopg.Connection[Any]) -> str:
-    """Ask for the right first, because a refusal would be an error in the server's log."""
+    """Return the system identifier, or nothing. The right is tested first, because a refusal would be logged."""
     try:
         if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
             return str(link.execute("SELECT system_identifier FROM pg_control_system()").fetchall()[0][0])
@@ -199,16 +223,17 @@ def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
     for instance in answering if servers.name == Postgresql.name else ():  # a pooler has none
         with servers.client(instance) as link:
             found += [Member(instance.name) for _ in link.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")]
-            found += [Member(name, host or "") for name, host in link.execute(_FED)]
+            found += [Member(name, host or "") for name, host in link.execute(_STREAMING_STANDBYS)]
     return found
 
 
-def _first_seen(login: _Login, url: Url) -> _Seen:
+def _ask_first_server(login: _Login, url: Url) -> _ServerReport:
+    """Return the report of the first host of a URL that answers; PlatformError if none does."""
     step = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
 
-    def ask(host: str, port: int) -> _Seen:
+    def ask(host: str, port: int) -> _ServerReport:
         try:
-            return _seen(login, Member("", host, port))
+            return _ask_server(login, Member("", host, port))
         except psycopg.OperationalError as error:
             if LOGIN_REFUSED in str(error):
                 raise PlatformError(f"{one_line(error)}; {step}") from None
@@ -220,25 +245,28 @@ def _first_seen(login: _Login, url: Url) -> _Seen:
         raise PlatformError(f"{error}; {step}") from None
 
 
-def _seen(login: _Login, at: Member) -> _Seen:
+def _ask_server(login: _Login, at: Member) -> _ServerReport:
+    """Ask one server about itself and its neighbours."""
     with login.reading(at.host, at.port) as link:
-        seen = _Seen(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
-        ends = (seen.host or "", seen.port), (seen.client or "", seen.client_port or 0)
-        seen = replace(seen, is_here=own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
+        report = _ServerReport(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
+        ends = (report.host or "", report.port), (report.client or "", report.client_port or 0)
+        report = replace(report, is_here=own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
         with suppress(*libpq.REFUSALS):
-            seen.fed.extend(seen.reached(host, seen.port, name) for name, host in link.execute(_FED).fetchall())
-            seen.upstream.extend(seen.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
-    return seen
+            report.standbys.extend(
+                report.reached(host, report.port, name) for name, host in link.execute(_STREAMING_STANDBYS).fetchall()
+            )
+            report.upstream.extend(report.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
+    return report
 
 
-def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], dict[str, Any]]:
-    """Return the cluster's name, its members with the leader first, and the entry's keys for the API."""
+def _of_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
+    """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use."""
     files = {key: CALLERS.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
     logins = {
         key: first_set_variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")
     }
 
-    def ask(host: str, port: int) -> tuple[str, list[Member], dict[str, Any]]:
+    def ask(host: str, port: int) -> _PatroniCluster:
         account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
         api = f"{url.scheme}://{authority(host, port)}"
         if (page := client.get(f"{api}/cluster")).status_code == 401 and may_log_in and all(logins.values()):
@@ -252,7 +280,7 @@ def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], d
         asked = Member("", host, port)
         is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, known)
         found = located(map(_patroni_member, known), asked, is_here)
-        return page.json().get("scope", ""), found, {"patroni_api": api, "account": account}
+        return _PatroniCluster(page.json().get("scope", ""), found, {"patroni_api": api, "account": account})
 
     with web_client(url.scheme, *files.values()) as client:
         return first_answer(url, PATRONI, ask)
@@ -281,21 +309,21 @@ def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
     return keys | place | {"account": keys.get("account", {}) | account}
 
 
-def _patroni_member(said: dict[str, Any]) -> Member:
-    host = said.get("host") or urlsplit(said["api_url"]).hostname  # a member that has never started has none
-    return Member(said["name"], host, int(said.get("port", Postgresql.port)))
+def _patroni_member(values: dict[str, Any]) -> Member:
+    host = values.get("host") or urlsplit(values["api_url"]).hostname  # a member that has never started has none
+    return Member(values["name"], host, int(values.get("port", Postgresql.port)))
 
 
-def _of_its_patroni(login: _Login, seen: _Seen) -> tuple[list[Member], dict[str, Any]] | None:
+def _of_its_patroni(login: _Login, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
     """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
 
     Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
     address, so Patroni's own login is sent only with TLS.
     """
     schemes = ("https",) if login.checks_names else ("http", "https")
-    for scheme in schemes if seen.has_patroni and seen.own.host else ():
-        by_name = scheme == "https" and seen.own.host in names.addresses(seen.asked.host)
-        for host in dict.fromkeys([seen.asked.host if by_name else seen.own.host, seen.own.host]):
+    for scheme in schemes if report.has_patroni and report.own.host else ():
+        by_name = scheme == "https" and report.own.host in names.addresses(report.asked.host)
+        for host in dict.fromkeys([report.asked.host if by_name else report.own.host, report.own.host]):
             try:
                 _, found, keys = _of_patroni(Url(scheme, [(host, PATRONI_PORT)], "", "", "", {}), scheme == "https")
             except ConnectionError as error:
@@ -306,59 +334,68 @@ def _of_its_patroni(login: _Login, seen: _Seen) -> tuple[list[Member], dict[str,
             except PlatformError:
                 return None
             else:
-                return (found, keys) if any(each.port == seen.port for each in found) else None
+                return (found, keys) if any(each.port == report.port for each in found) else None
     return None
 
 
-def _of_repmgr(login: _Login, seen: _Seen) -> list[Member]:
-    if not seen.repmgr_database:
+def _of_repmgr(login: _Login, report: _ServerReport) -> list[Member]:
+    """Return the members in repmgr's table; none if there is no such table, or if one is out of reach."""
+    if not report.repmgr_database:
         return []
-    with suppress(psycopg.Error, KeyError), login.reading(*seen.asked[1:], seen.repmgr_database) as link:
+    with suppress(psycopg.Error, KeyError), login.reading(*report.asked[1:], report.repmgr_database) as link:
         nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
-        found = [seen.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()]
+        found = [
+            report.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()
+        ]
         return found if all(each.host for each in found) else []
     return []
 
 
-def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
-    """Follow the replication in both directions. No server knows its standby's port, so its own is tried."""
+def _of_replication(login: _Login, first: _ServerReport, url: Url) -> list[Member]:
+    """Return the members that the replication leads to; PlatformError if some cannot be located.
+
+    No server knows the port on which its standby listens, so we try the server's own.
+    """
     given = [Member("", *each) for each in url.hosts]
-    answers, errors = _crawled(login, first, given)
+    answers, errors = _crawl(login, first, given)
     silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
     found = [each.asked for each in answers] + [
         at for at, error in errors.items() if at in given and not isinstance(error, ConnectionError)
     ]
-    fed = [standby for each in answers for standby in each.fed]
+    streaming = [standby for each in answers for standby in each.standbys]
     has_primary = not all(each.is_standby for each in answers)
-    expected = len(fed) + (1 if has_primary else 2)
+    # Every standby that is fed, and the primary. Without a primary, the topmost standby is fed by none that we see.
+    expected = len(streaming) + (1 if has_primary else 2)
     if len(found) < expected:
         found += [at for at in silent if at not in found and at not in [each.own for each in answers]]
     if len(found) < expected:
-        lacking = f"some standbys ({', '.join(each.name for each in fed)})" if has_primary else "the primary"
+        lacking = f"some standbys ({', '.join(each.name for each in streaming)})" if has_primary else "the primary"
         why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
         why = why if first.own.host else f" behind the tunnel at {first.asked}"
         steps = ["name Patroni's API instead"] if first.has_patroni and first.own.host else []
         steps.append("list every server in the URL, as in db1,db2:5433")
-        if first.own.host and not (first.upstream or any(each.host for each in fed)):
+        if first.own.host and not (first.upstream or any(each.host for each in streaming)):
             steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
         raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
     return found
 
 
-def _crawled(login: _Login, first: _Seen, given: list[Member]) -> tuple[list[_Seen], dict[Member, BaseException]]:
+def _crawl(
+    login: _Login, first: _ServerReport, given: list[Member]
+) -> tuple[list[_ServerReport], dict[Member, BaseException]]:
     """Return each server's answer, if possible from its own address, and the error at each other address."""
     answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}
     while True:
-        named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.fed)]
+        named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.standbys)]
         if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):
             return list(answers.values()), errors
         asked.update(due)
         with ThreadPoolExecutor(len(due)) as pool:
-            futures = {at: pool.submit(_seen, login, at) for at in due}
+            futures = {at: pool.submit(_ask_server, login, at) for at in due}
         for at, future in futures.items():
             if error := future.exception():
                 errors[at] = error
-            elif len({(seen := future.result()).system, first.system} - {""}) > 1:
+            elif len({(report := future.result()).system, first.system} - {""}) > 1:
                 errors[at] = ConnectionError(f"{at} belongs to another cluster")
-            elif seen.identity not in answers or at == seen.own:
-                answers[seen.identity] = seen
+            elif report.identity not in answers or at == report.own:
+                answers[report.identity] = report

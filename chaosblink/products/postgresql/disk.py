@@ -6,6 +6,6 @@ from chaosblink.components.disk import Disk
 
 
 class PostgresqlDisk(Disk):
-    """Every commit writes to the WAL, so the script is all that it needs."""
+    """Names the script that finds and fills the disk. Every commit writes WAL, so the fault shows at once."""
 
     script = Path(__file__).with_name("disk.sh").read_text(encoding="utf-8")

@@ -1,4 +1,14 @@
-"""Connections to PostgreSQL and PgPool that ignore the calling user's libpq settings."""
+"""Opens all of our own connections to PostgreSQL and its poolers.
+
+Compared with `psycopg.connect`, such a connection
+
+- ignores the user's PG* variables, so that only the platform file decides where a password goes;
+- uses cached addresses, so that a slow name server does not look like an outage;
+- detects a dead peer within seconds;
+- accepts a certificate with any of the servers' names, if it reaches a server by its address.
+
+The *service* is the address that applications use, and a `PostgresqlRoute` is all that a client needs to reach it.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +26,10 @@ import psycopg
 
 from chaosblink.clients.spec import Route, Spec, secret
 from chaosblink.components import names, passwords
-from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
 from chaosblink.platforms.file import rotation
-from chaosblink.products.postgresql.budget import LOGIN_REFUSED, Budgets, split_by_host
+from chaosblink.products.postgresql.budget import LOGIN_REFUSED, split_by_host
 from chaosblink.products.postgresql.issuer import certified_name
 from chaosblink.products.postgresql.parameters import CLIENT_CERTIFICATE, CRL, NAMES_VARIABLE, PROTECTIONS
 
@@ -36,17 +45,18 @@ REFUSALS = (
 SERVER_MESSAGE = re.compile(r"failed: [^:\n]{1,30}:  (.+)")
 """libpq puts two spaces after a message's severity, which `lc_messages` translates too."""
 _ENGLISH = re.compile("authentication failed|too many|does not exist|is not |denied|no such")
+"""Words of the messages that need no translation."""
 
-_UNANSWERED = 3
-"""The most questions that one process leaves waiting at a server or pooler."""
-
-_turn = threading.Lock()
-_kept: dict[str, str] = {}
+_environment_lock = threading.Lock()
+_hidden_variables: dict[str, str] = {}
+"""The PG* variables that `own_settings` has taken out of the environment."""
 _inside = 0
-_certified: dict[tuple[str, str], str] = {}
+"""How many threads or tasks are within `own_settings`."""
+_name_in_certificate: dict[tuple[str, str], str] = {}
 """By address and port, the name that a server's certificate had last."""
-_OTHER_NAME = "does not match host name"
-_ENDED = re.compile(f'{LOGIN_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
+_WRONG_NAME = "does not match host name"
+_ACCOUNT_ENDED = re.compile(f'{LOGIN_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
+"""The errors after which a rotated account is worth a try."""
 
 
 def for_libpq() -> dict[str, str]:
@@ -88,14 +98,14 @@ def secured(sslmode: str, ca_file: str) -> dict[str, str]:
 def _of_service(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
     attributes = service.value("target_session_attrs", "read-write" if service.has(LISTED) else "")
-    found = {"options": service.value("options"), "target_session_attrs": attributes}
-    found |= {name: service.value(name) for name in PROTECTIONS}
-    found |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
-    return {name: value for name, value in found.items() if value}
+    further = {"options": service.value("options"), "target_session_attrs": attributes}
+    further |= {name: service.value(name) for name in PROTECTIONS}
+    further |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, CRL)}
+    return {name: value for name, value in further.items() if value}
 
 
 def _towards(own: dict[str, str], is_service: bool) -> dict[str, str]:
-    """Return a service's own parameters for the service or one server, which may be a standby."""
+    """Return a service's parameters. For a single server, which may be a standby, drop `target_session_attrs`."""
     return {name: value for name, value in own.items() if is_service or name != "target_session_attrs"}
 
 
@@ -115,7 +125,8 @@ def with_addresses(options: dict[str, Any]) -> dict[str, Any]:
     found = [(host, address, port) for host, port in places for address in names.addresses(host)]
     if not found:
         raise psycopg.OperationalError(f"{options['host']} has no address")
-    return options | dict(zip(("host", "hostaddr", "port"), map(",".join, zip(*found, strict=True)), strict=True))
+    host_list, address_list, port_list = (",".join(column) for column in zip(*found, strict=True))
+    return options | {"host": host_list, "hostaddr": address_list, "port": port_list}
 
 
 @contextmanager
@@ -126,30 +137,31 @@ def own_settings() -> Iterator[None]:
     restored afterwards, for programs that the caller's experiments start.
     """
     global _inside
-    with _turn:
+    with _environment_lock:
         _inside += 1
-        _kept.update({name: os.environ.pop(name) for name in list(os.environ) if name.startswith("PG")})
+        _hidden_variables.update({name: os.environ.pop(name) for name in list(os.environ) if name.startswith("PG")})
     try:
         yield
     finally:
-        with _turn:
+        with _environment_lock:
             _inside -= 1
             if not _inside:
-                os.environ.update(_kept)
-                _kept.clear()
+                os.environ.update(_hidden_variables)
+                _hidden_variables.clear()
 
 
 @contextmanager
 def translate_login_refusal(options: dict[str, Any]) -> Iterator[None]:
-    """Say in English that a server has refused the account. libpq gives no SQLSTATE for a failed login.
+    """Prefix a refused login's error with the English words, if the server speaks another language.
 
-    In every language, such a refusal follows the password and names the user.
+    libpq gives no SQLSTATE for a failed login. But in every language, the refusal follows the password and names the
+    user.
     """
     try:
         yield
     except psycopg.OperationalError as error:
-        said = SERVER_MESSAGE.search(str(error))
-        is_foreign = said and str(options.get("user")) in said[1] and not _ENGLISH.search(said[1])
+        message = SERVER_MESSAGE.search(str(error))
+        is_foreign = message and str(options.get("user")) in message[1] and not _ENGLISH.search(message[1])
         if is_foreign and error.pgconn and error.pgconn.used_password:
             error.args = (f"password authentication failed: {error}",)
         raise
@@ -164,9 +176,9 @@ def connect(**options: Any) -> psycopg.Connection[Any]:
 
 
 def connect_to_first_host(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
-    *earlier, last = (
-        split_by_host(located) if "," in str((located := with_addresses(options)).get("host")) else [located]
-    )
+    """Try each host in turn, and stop at one that refuses the password."""
+    located = with_addresses(options)
+    *earlier, last = split_by_host(located) if "," in str(located.get("host")) else [located]
     for one in earlier:
         try:
             return _connect(one, permitted)
@@ -192,7 +204,7 @@ def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Conne
     try:
         return attempt()
     except psycopg.OperationalError as error:
-        if _OTHER_NAME not in str(error) or not _learn_name(options, permitted):
+        if _WRONG_NAME not in str(error) or not _learn_name(options, permitted):
             raise
     return attempt()
 
@@ -209,7 +221,7 @@ async def connect_async(**options: Any) -> Connection:
     try:
         return await attempt()
     except psycopg.OperationalError as error:
-        if _OTHER_NAME not in str(error) or not await asyncio.to_thread(_learn_name, options, permitted):
+        if _WRONG_NAME not in str(error) or not await asyncio.to_thread(_learn_name, options, permitted):
             raise
     return await attempt()
 
@@ -220,7 +232,7 @@ def _servers_names() -> list[str]:
 
 def _complete(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
     """Return all parameters for libpq, with the name that it shall demand of a server at an address."""
-    name = _certified.get((str(options.get("host")), str(options.get("port"))))
+    name = _name_in_certificate.get((str(options.get("host")), str(options.get("port"))))
     named = {"host": name, "hostaddr": options["host"]} if name in permitted else {}
     return for_libpq() | with_addresses(options) | named
 
@@ -230,13 +242,13 @@ def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
     host, port = str(options.get("host")), str(options.get("port"))
     if not (permitted and names.is_address(host) and port.isdecimal()):
         return False
-    _certified[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
-    return bool(_certified[host, port])
+    _name_in_certificate[host, port] = certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
+    return bool(_name_in_certificate[host, port])
 
 
 def renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
     """Put a newer account into the options if this error has refused the old one. Return whether there is one."""
-    if not _ENDED.search(str(error)):
+    if not _ACCOUNT_ENDED.search(str(error)):
         return False
     newer = {"user": rotation.renewed_user(file, refused["user"])}
     newer |= {"password": rotation.renewed(file, refused["password"])}
@@ -265,7 +277,7 @@ def cut(connection: psycopg.BaseConnection[Any]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class PostgresqlRoute(Route):
-    """How clients reach PostgreSQL (edge or PgPool); final reads use the same user on each instance."""
+    """How our clients reach PostgreSQL through its service. The same account also reads each single server."""
 
     name: ClassVar = "postgresql"
     address: str
@@ -286,7 +298,7 @@ class PostgresqlRoute(Route):
     """The tables' schema, or else the search path decides. Statements name it, because PgBouncer refuses a path."""
 
     def sql(self, statement: str) -> str:
-        """Return a statement with this route's tables."""
+        """Return a statement in which each table `chaos_...` has this route's schema and prefix."""
         return statement.replace("chaos_", f'"{self.schema}".{self.tables}' if self.schema else self.tables)
 
     def options(self, address: str, port: int) -> dict[str, Any]:
@@ -312,86 +324,19 @@ class PostgresqlRoute(Route):
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
+        """Return the route from the platform's description; None if that has no PostgreSQL."""
         if not (service := spec.services.get(cls.name)):
             return None
-        user, database, tables, sslmode = map(service.value, ("username", "dbname", "tables", "sslmode"))
-        account = (service.files["password"], user, database)
-        schema = "" if "search_path" in service.value("options") else service.value("schema")
-        further = (_of_service(service), service.has(LISTED), schema)
-        return cls(service.address, service.port, *account, tables, sslmode, service.ca_file, *further)
-
-
-def _has_moved(info: psycopg.ConnectionInfo) -> bool:
-    """Return whether the name that a connection was made to now has another address."""
-    by_name = info.hostaddr and not names.is_address(info.host)
-    return bool(by_name) and info.hostaddr not in names.addresses(info.host)
-
-
-class SqlLink(Link):
-    """One query after the other on a kept connection."""
-
-    def __init__(self, query: bytes, fallback: bytes, instance: Instance, known: Known) -> None:
-        self._query, self._fallback = query, fallback
-        names.prepare(*(host for host, _ in entrances(instance.address)))
-        if service := known.services.get(instance.component):
-            account = account_of(service)
-            own = for_service(service, instance.address, instance.port)
-        else:
-            account, own = ("chaos", "chaos", known.secret("chaos-password")), {}
-        self._parameters = parameters(instance.address, instance.port, *account) | own
-        self._password_file = service.files.get("password", "") if service else ""
-        self._budgets = Budgets("questions", _UNANSWERED, counts=False)
-        self._link: Connection | None = None
-        self._login: asyncio.Task[Connection] | None = None
-
-    async def reply(self) -> list[dict[str, Any]]:
-        """psycopg.Error when there is no answer."""
-        is_named = not names.is_address(self._parameters["host"])
-        if is_named and self._link and not self._link.closed and _has_moved(self._link.info):
-            await self.close()
-        if self._link is None or self._link.closed:
-            # A slow login goes on for the next question, because a busy server would have to start another process.
-            if self._login is None or self._login.done():
-                self._login = asyncio.create_task(self._log_in())
-                self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
-            self._link = await asyncio.shield(self._login)
-        asked = self._link
-        self.abort = lambda: self._abandon(asked)
-        try:
-            try:
-                cursor = await asked.execute(self._query)
-            except REFUSALS:
-                if not self._fallback:
-                    raise
-                self._query = self._fallback
-                cursor = await asked.execute(self._query)
-            columns = [column.name for column in cursor.description or []]
-            return [dict(zip(columns, row, strict=True)) for row in await cursor.fetchall()]
-        finally:
-            self.abort = None
-
-    def _abandon(self, asked: Connection) -> None:
-        self._budgets.of(asked).abandon(asked)
-        cut(asked)
-
-    async def _log_in(self) -> Connection:
-        try:
-            self._link = await self._budgets.connect(connect_async, with_addresses(self._parameters))
-        except psycopg.OperationalError as error:
-            if not renew_account(self._parameters, self._password_file, self._parameters, error):
-                raise
-            return await self._log_in()
-        return self._link
-
-    async def close(self) -> None:
-        """Close the kept connection, or give up the login."""
-        if self._login is not None:
-            self._login.cancel()
-            self._login = None
-        if (link := self._link) is not None:
-            self._link = None
-            if link.lock.locked():
-                cut(link)
-            # A query must leave the event loop first. The budget's copy of its socket would keep waking that forever.
-            async with link.lock:
-                await link.close()
+        return cls(
+            address=service.address,
+            port=service.port,
+            password_file=service.files["password"],
+            user=service.value("username"),
+            database=service.value("dbname"),
+            tables=service.value("tables"),
+            sslmode=service.value("sslmode"),
+            ca_file=service.ca_file,
+            further=_of_service(service),
+            listed=service.has(LISTED),
+            schema="" if "search_path" in service.value("options") else service.value("schema"),
+        )

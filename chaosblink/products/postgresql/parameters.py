@@ -23,10 +23,10 @@ TIMEOUTS = {
     "keepalives_count": Setting("a number, as in 3", r"\d{1,3}"),
     "tcp_user_timeout": Setting("milliseconds, as in 3000", r"\d{1,9}"),
 }
-"""The parameters of libpq that apply only to the stock clients. The probers have their own deadlines."""
+"""libpq's timeouts. They apply only to the clients that imitate an application; our own have deadlines."""
 CRL = "sslcrl"
 NAMES_VARIABLE = "CHAOSBLINK_POSTGRESQL_NAMES"
-"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
+"""The environment variable that tells our client processes which names a server's certificate may have."""
 _TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
 PROTECTIONS = {
     "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
@@ -37,11 +37,13 @@ PROTECTIONS = {
 }
 """Besides `sslmode`, the parameters of libpq that can keep a password from a server."""
 SECURITY_PARAMETERS = ("sslmode", "sslrootcert", CRL, *CLIENT_CERTIFICATE, *PROTECTIONS)
+"""All parameters that decide whether a server gets the password."""
 UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
-"""Such parameters that our clients cannot follow, each with the values that demand something."""
+"""Parameters of that kind that our clients cannot obey, each with the values that demand something."""
 _HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
 """Without these options, a login is as safe or fails."""
 TLS_MODES = ("require", "verify-ca", "verify-full")
+"""The values of `sslmode` that refuse a connection without TLS."""
 LIBPQ_SETTINGS = {
     **PROTECTIONS,
     "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
@@ -49,7 +51,7 @@ LIBPQ_SETTINGS = {
     **TIMEOUTS,
     "options": Setting("a session's options, as in -c search_path=shop", in_cluster=False),
 }
-"""They mean what they mean in libpq."""
+"""The keys of a platform file's entry that are passed to libpq as they are."""
 OTHER_DRIVERS = {
     **{("ssl", value): {"sslmode": "verify-full"} for value in ("true", "1", "")},
     **{("ssl", value): {} for value in ("false", "0")},
@@ -73,15 +75,17 @@ OTHER_DRIVERS = {
 def as_libpq_parameters(options: Mapping[str, str]) -> Values:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
     pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
-    own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
-    refuse_unknown_security(own, (*SECURITY_PARAMETERS, *UNSUPPORTED, *_HARMLESS))
+    native = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
+    refuse_unknown_security(native, (*SECURITY_PARAMETERS, *UNSUPPORTED, *_HARMLESS))
     meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
-    found = {name: value for each in (*meanings, own) for name, value in each.items()}
-    if own.get("sslmode", "prefer") not in SSLMODES:
+    parameters = {name: value for each in (*meanings, native) for name, value in each.items()}
+    if native.get("sslmode", "prefer") not in SSLMODES:
         raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
     # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
-    yields = own.get("sslmode") in TLS_MODES
-    others = (OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (yields and pair == ("ssl", "true")))
-    if modes := [each["sslmode"] for each in (*others, own) if "sslmode" in each]:
-        found["sslmode"] = max(modes, key=SSLMODES.index)
-    return found | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})
+    ssl_true_yields = native.get("sslmode") in TLS_MODES
+    others = (
+        OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (ssl_true_yields and pair == ("ssl", "true"))
+    )
+    if modes := [each["sslmode"] for each in (*others, native) if "sslmode" in each]:
+        parameters["sslmode"] = max(modes, key=SSLMODES.index)
+    return parameters | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})

@@ -1,4 +1,8 @@
-"""Keeps the login for Patroni's API from a server that is checked less strictly than the user has demanded."""
+"""Decides whether Patroni's API may get its password.
+
+If the user demands TLS or a verified name for the database, or lists the API with `https`, the API's login gets the
+same protection.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,11 @@ from chaosblink.products.postgresql.parameters import TLS_MODES
 
 
 def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
-    """Return httpx's extensions for a request with the login; NotChecked if it must not be sent."""
+    """Return httpx's extensions for a request with the login; NotChecked if it must not be sent at all.
+
+    We reach a server by its address, so httpx cannot check the name. The extension does that after the handshake, and
+    before the request is sent.
+    """
     listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
     schemes, mode = {each.scheme for each in listed}, service.value("sslmode")
     if api.scheme == "http" and "http" not in schemes and (schemes or mode in TLS_MODES):

@@ -16,6 +16,7 @@ from chaosblink.products.postgresql.server import Postgresql
 
 _CONSOLE = "pgbouncer"
 _SESSION = "SELECT pg_backend_pid(), inet_client_addr() IS NOT DISTINCT FROM inet_server_addr()"
+"""The backend's process id, and whether its client runs on the same machine."""
 
 
 class _Upstream(NamedTuple):
@@ -28,9 +29,10 @@ class _Upstream(NamedTuple):
 
 
 def is_tied_to_primary(servers: Servers) -> bool:
-    """Return whether the service is a PgBouncer that has the primary's own address.
+    """Return whether the clients' address is a PgBouncer that connects only to the present primary.
 
-    That is sound if every machine has its own PgBouncer, and a floating address or a name chooses among them.
+    That does not count if PgBouncer runs on the primary's machine: every machine may then have its own, and a floating
+    address or a name may choose among them.
     """
     leader = servers.leader
     if not (upstream := servers.read(_upstream, leader)):
@@ -40,7 +42,10 @@ def is_tied_to_primary(servers: Servers) -> bool:
 
 
 def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
-    """Return None unless PgBouncer answers at the address itself. A proxy in front of it may choose among several."""
+    """Return where PgBouncer connects; None unless it answers at the clients' address itself.
+
+    A proxy in front of it may choose among several.
+    """
     place, (user, database, password) = (servers.service.address, servers.service.port), servers.credentials()
     options = libpq.parameters(*place, user, database, password) | libpq.for_service(servers.service, *place)
     with closing(libpq.connect(**options)) as link:
@@ -62,5 +67,6 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
 
 
 def _console(options: dict[str, Any], *commands: str) -> list[list[dict[str, Any]]]:
+    """Return the rows of each command in PgBouncer's admin console."""
     with closing(libpq.connect(**options | {"dbname": _CONSOLE, "target_session_attrs": "any"})) as link:
         return [link.cursor(row_factory=dict_row).execute(each.encode()).fetchall() for each in commands]

@@ -1,4 +1,9 @@
-"""Reads what PostgreSQL's conformance rules judge: catalogs and statistics, and the state of Patroni or repmgr."""
+"""Reads from PostgreSQL what its conformance rules judge, in read-only transactions.
+
+`read_state` fetches all settings and statistics of one server at once, and the rules share that `State`. The account
+may lack the right for a query. That matters only when a rule needs its rows: it then gets `NotChecked`, with the GRANT
+that would help.
+"""
 
 from __future__ import annotations
 
@@ -20,15 +25,16 @@ from chaosblink.products.postgresql.server_files import Connection
 
 Row = dict[str, Any]
 REPMGR = "repmgrd"
-ADMINISTRATOR = "add a superuser to the account as admin_username and admin_password"
+NEEDS_ADMINISTRATOR = "add a superuser to the account as admin_username and admin_password"
 _REVEALS = "not for an application: it also reveals primary_conninfo, which may hold a password"
 BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_timeout = '2s'; SAVEPOINT reading"
-"""The server itself then refuses any write, and no setting stays in a pooler's session."""
+"""Starts a reading. The server itself then refuses any write, and no setting stays in a pooler's session."""
 STUCK_S = 30
 """Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
-IN_TURN = "one standby at a time, and the primary after a switchover"
+RESTART_ORDER = "one standby at a time, and the primary after a switchover"
 RELOAD = "`SELECT pg_reload_conf();`"
 HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
+"""Two keys of `QUERIES`: the lines of pg_hba.conf, and whether that file has changed since it was loaded."""
 _OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
 """A managed service is not asked these, because it may refuse them."""
 QUERIES = {
@@ -56,9 +62,9 @@ QUERIES = {
     "pg_stat_wal_receiver": "SELECT sender_host FROM pg_stat_wal_receiver",
     "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
 }
-"""By the view or function for which the account needs a right."""
+"""The queries of `read_state`, each by the view or function for which the account needs a right."""
 ALLOWED = "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
-"""Asked first, because every refusal would be an error in the server's log."""
+"""Returns the functions that the account may call. It comes first, because each refusal would be logged."""
 READ_FILE = "pg_read_file(text, bigint, bigint, boolean)"
 APPLICATION = """
 SELECT current_setting('synchronous_commit') AS synchronous_commit,
@@ -103,7 +109,7 @@ class State:
     def on_command_line(self, name: str) -> str:
         """Return the fix for a setting on the command line, where ALTER SYSTEM has no effect; empty for others."""
         is_there = any((row["name"], row["source"]) == (name, "command line") for row in self.rows("pg_settings"))
-        restart = f"which needs a restart: {IN_TURN}"
+        restart = f"which needs a restart: {RESTART_ORDER}"
         return f"remove {name} from the server's command line, {restart}" if is_there else ""
 
     @cached_property
@@ -128,18 +134,20 @@ def read_only_transaction(servers: Postgresql, server: Instance, account: tuple[
 
 
 def query_rows(link: Connection, query: str, *values: object) -> list[Row]:
+    """Return a query's rows; NotChecked if it is refused, after which the transaction can go on."""
     try:
         return link.cursor(row_factory=dict_row).execute(query.encode(), values or None).fetchall()
     except libpq.REFUSALS as error:
         link.execute("ROLLBACK TO reading")
-        raise NotChecked(one_line(error), ADMINISTRATOR) from None
+        raise NotChecked(one_line(error), NEEDS_ADMINISTRATOR) from None
 
 
 def strongest_account(servers: Postgresql) -> tuple[str, str, str]:
+    """Return the administrator's user, database and password if there is one, or else the application's."""
     return servers.credentials(administrator=servers.has_administrator)
 
 
-def state(servers: Postgresql, server: Instance) -> State:
+def read_state(servers: Postgresql, server: Instance) -> State:
     """Return a server's state, as the administrator sees it if there is one."""
     account, answers = strongest_account(servers), {}
     with read_only_transaction(servers, server, account) as link:
@@ -153,7 +161,7 @@ def state(servers: Postgresql, server: Instance) -> State:
         return State(own, answers, "" if READ_FILE in denied else server_files.patroni_configuration(link))
 
 
-def application(servers: Postgresql, server: Instance) -> Row:
+def read_application(servers: Postgresql, server: Instance) -> Row:
     """Return what depends on the application's role and database."""
     with read_only_transaction(servers, server, servers.credentials()) as link:
         return query_rows(link, APPLICATION)[0]
@@ -174,4 +182,6 @@ def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
 
 def answering(servers: Servers) -> list[Instance]:
     """Return the servers that have said their role, the primary first."""
-    return sorted((one for one, said in servers.answers.items() if said.role), key=lambda x: x not in servers.leaders)
+    return sorted(
+        (one for one, answer in servers.answers.items() if answer.role), key=lambda x: x not in servers.leaders
+    )

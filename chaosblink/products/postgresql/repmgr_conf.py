@@ -1,4 +1,4 @@
-"""Reads a repmgr.conf with the files that it includes, after configfile-scan.l of repmgr 5."""
+"""Reads a repmgr.conf with the files that it includes, in the way of configfile-scan.l in repmgr 5."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 _LINE = re.compile(r"(?m)^[ \t]*(\w+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|''|\\.)*)'|([^\s#]*))")
+"""A name, an optional `=`, and a value with or without quotes."""
 _MOST_FILES = 50
 """Further includes count as unreadable, which also ends a circle."""
 
@@ -30,24 +31,24 @@ class Files:
         self._opened += 1
         if self._opened > _MOST_FILES or (text := self.read(path)) is None:
             return None
-        found: dict[str, str] = {}
+        merged: dict[str, str] = {}
         for name, value in parsed(text):
             place, kind = posixpath.join(posixpath.dirname(path), value), name.lower()
             if kind == "include_dir":
-                found |= self._of_folder(place)
+                merged |= self._of_folder(place)
             elif kind not in ("include", "include_if_exists"):
-                found[name] = value
+                merged[name] = value
             elif (included := self.settings(place)) is not None:
-                found |= included
+                merged |= included
             elif kind == "include" or self._opened > _MOST_FILES:
-                found["include"] = place
-        return found
+                merged["include"] = place
+        return merged
 
     def _of_folder(self, folder: str) -> dict[str, str]:
         if (names := self.names_in(folder)) is None:
             return {"include_dir": folder}
-        found: dict[str, str] = {}
+        merged: dict[str, str] = {}
         for name in sorted(each for each in names if each.endswith(".conf") and not each.startswith(".")):
             included = self.settings(posixpath.join(folder, name))
-            found |= {"include_dir": folder} if included is None else included
-        return found
+            merged |= {"include_dir": folder} if included is None else included
+        return merged

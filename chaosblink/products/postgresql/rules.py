@@ -1,10 +1,14 @@
-"""PostgreSQL's conformance rules (docs/reference/rules.md)."""
+"""PostgreSQL's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
+
+A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name. The rules that follow the
+steps of a failover are in `failover/rules.py`.
+"""
 
 from __future__ import annotations
 
 import re
 import socket
-import struct
 from contextlib import suppress
 
 from chaosblink.components.certificate_rule import Presented, certificate_rule, presented
@@ -25,19 +29,36 @@ from chaosblink.components.rules import (
 from chaosblink.conformance.members_rule import members_rule
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
-from chaosblink.products.postgresql.failover import rules as _failover
+from chaosblink.products.postgresql.failover import rules as failover_rules
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.failover.takeover import LIMITS, Manager, is_caught_up, network_of
-from chaosblink.products.postgresql.readings import HBA, HBA_IS_NEWER, IN_TURN, RELOAD, STUCK_S, Row, application, state
+from chaosblink.products.postgresql.issuer import SSL_REQUEST
+from chaosblink.products.postgresql.readings import (
+    HBA,
+    HBA_IS_NEWER,
+    RELOAD,
+    RESTART_ORDER,
+    STUCK_S,
+    Row,
+    read_application,
+    read_state,
+)
 from chaosblink.products.postgresql.server import Postgresql, why_asynchronous
 
-manager, _quorum = _failover.manager, _failover.quorum
-_members = members_rule("postgresql", "PostgreSQL", _failover.KILL, _failover.members)
-candidate, _promotion, _understood = _failover.candidate, _failover.promotion, _failover.understood
-spare_standby, _writable, _followers = _failover.spare_standby, _failover.writable, _failover.followers
-_service, _rejoin = _failover.service, _failover.rejoin
+# The engine applies every rule among this module's variables, in this order. These are defined elsewhere.
+manager = failover_rules.manager
+quorum = failover_rules.quorum
+members = members_rule("postgresql", "PostgreSQL", failover_rules.KILL, failover_rules.members)
+candidate = failover_rules.candidate
+promotion = failover_rules.promotion
+understood = failover_rules.understood
+spare_standby = failover_rules.spare_standby
+writable = failover_rules.writable
+followers = failover_rules.followers
+service = failover_rules.service
+rejoin = failover_rules.rejoin
 
-_KILL = _failover.KILL
+_KILL = failover_rules.KILL
 _DISPOSABLE = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|client|client_queue)")
 """The tables that ZITADEL and its job queue leave unlogged on purpose."""
 _DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
@@ -70,47 +91,52 @@ _OR_ACCEPT = "to accept the loss instead, put may_lose: 5s into a platform file"
 def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:
         raise NotApplicable
-    settings, found = servers.read(application, servers.leader), _failover.manager_of(servers)
+    settings, failover = servers.read(read_application, servers.leader), failover_rules.manager_of(servers)
     if name := why_asynchronous(settings):
-        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not found.name:
+        if name == SYNC_STANDBY_NAMES and servers.is_endpoint and not failover.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
+        yield Finding(why, f"{_fix_for_asynchronous(failover, settings) or synchronous.fix}; {_OR_ACCEPT}")
     elif not servers.is_endpoint:
-        others = [row for row in _confirming(found, "potential") if not row["is_standby"]]
+        others = [row for row in _confirming(failover, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
-            yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
+            yield Finding(why, f"{_fix_for_asynchronous(failover, settings) or synchronous.fix}; {_OR_ACCEPT}")
 
 
-def _confirming(found: Manager, *also: str) -> list[Row]:
-    return [row for row in found.senders if row["sync_state"] in ("sync", "quorum", *also)]
+def _confirming(failover: Manager, *also: str) -> list[Row]:
+    """Return the primary's rows of pg_stat_replication for the clients that commits wait for."""
+    return [row for row in failover.senders if row["sync_state"] in ("sync", "quorum", *also)]
 
 
-def _to_waiting_commits(found: Manager, settings: Row) -> str:
-    """Return the fix for this state; empty, and so without a command, if the standbys cannot be examined."""
+def _fix_for_asynchronous(failover: Manager, settings: Row) -> str:
+    """Return how to make commits wait for a standby; empty if the standbys cannot be examined.
+
+    The user may paste a command from it, so it has one only if that is safe in the cluster's present state.
+    """
     with suppress(NotChecked, ConnectionError):
         if why_asynchronous(settings) != "synchronous_commit":
-            return found.servers.if_healthy(found.to_synchronous())
-        if sum(map(is_caught_up, _confirming(found))) < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
+            return failover.servers.if_healthy(failover.to_synchronous())
+        if sum(map(is_caught_up, _confirming(failover))) < StandbyNames.of(settings[SYNC_STANDBY_NAMES]).needed:
             return (
                 f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
             )
         account = f"{settings['role']} IN DATABASE {settings['database']}"
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"
-        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {found.servers.leader.name}"
+        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {failover.servers.leader.name}"
         fix += ", which applies to that role's new sessions"
         if settings["source"] == "configuration file":
-            every = ", ".join(one.name for one in found.servers.answers)
+            every = ", ".join(one.name for one in failover.servers.answers)
             fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on {every}"
-        fix = found.state(found.servers.leader).on_command_line("synchronous_commit") or fix
-        return found.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
+        fix = failover.state(failover.servers.leader).on_command_line("synchronous_commit") or fix
+        return failover.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
     return ""
 
 
 def _can_be_pasted(name: str) -> bool:
+    """Return whether a name from the database is safe to print within a command."""
     return name.isprintable() and "`" not in name
 
 
@@ -125,7 +151,7 @@ def _can_be_pasted(name: str) -> bool:
 def _fsync(servers: Servers) -> Found:
     if servers.is_endpoint:  # a provider's own storage may not need it
         raise NotApplicable
-    for one, its in servers.each(state).items():
+    for one, its in servers.each(read_state).items():
         if its.settings["fsync"] == "off":
             yield Finding(f"fsync is off on {one}", its.on_command_line("fsync"))
 
@@ -139,11 +165,11 @@ def _fsync(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def unlogged(servers: Servers) -> Found:
-    its = servers.read(application, servers.leader)
-    if tables := [x for x in its["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
+    database = servers.read(read_application, servers.leader)
+    if tables := [x for x in database["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
         more = f" and {len(tables) - 5} more" if tables[5:] else ""
         command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
-        where = f"in the database {its['database']} on {servers.leader.name}"
+        where = f"in the database {database['database']} on {servers.leader.name}"
         fix = servers.if_healthy(f"{unlogged.fix}: {command} {where}") if _can_be_pasted(tables[0] + where) else ""
         yield Finding(f"{', '.join(tables[:5])}{more} {'are' if tables[1:] else 'is'} unlogged", fix)
 
@@ -154,11 +180,11 @@ def unlogged(servers: Servers) -> Found:
     "All servers have the same version and settings",
     effect="applications will meet other limits or behaviour after a failover",
     fix="give all servers the same value, and reload them; a version, wal_level or a limit needs a restart: "
-    f"{IN_TURN}. Take the higher limit, because a standby stops if its own is below the primary's",
+    f"{RESTART_ORDER}. Take the higher limit, because a standby stops if its own is below the primary's",
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
-    return differences({one: its.settings for one, its in servers.compared(state).items()}, _ALIKE)
+    return differences({one: its.settings for one, its in servers.compared(read_state).items()}, _ALIKE)
 
 
 @rule(
@@ -166,12 +192,12 @@ def same_settings(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers load the same libraries",
     effect="an extension will stop working after a failover",
-    fix=f"install each library first, or the server will not start; then preload it, and restart {IN_TURN}",
+    fix=f"install each library first, or the server will not start; then preload it, and restart {RESTART_ORDER}",
     experiment=_KILL,
 )
 def libraries(servers: Servers) -> Found:
     name, loaded = "shared_preload_libraries", {}
-    for one, its in servers.compared(state).items():
+    for one, its in servers.compared(read_state).items():
         loaded[one] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', its.setting(name))))}
     return differences(loaded, [name])
 
@@ -187,7 +213,7 @@ def libraries(servers: Servers) -> Found:
 )
 def hba(servers: Servers) -> Found:
     lines = {}
-    for one, its in servers.compared(state).items():
+    for one, its in servers.compared(read_state).items():
         if wrong := [row["line_number"] for row in its.rows(HBA) if row["error"]]:
             fix = f"correct it before any restart, which would fail, and run {RELOAD} there"
             yield Finding(f"line {wrong[0]} of pg_hba.conf of {one} is invalid", fix)
@@ -219,11 +245,11 @@ def _hba_line(row: Row) -> str:
     "WAL is archived, whichever server leads",
     effect="newer commits cannot be restored from the archive",
     fix="give every server a tested archive_command, because one that fails fills the disk, and reload it; "
-    f"archive_mode needs a restart: {IN_TURN}",
+    f"archive_mode needs a restart: {RESTART_ORDER}",
     experiment=_KILL,
 )
 def archiving(servers: Servers) -> Found:
-    primary, states = servers.read(state, servers.leader), servers.each(state)
+    primary, states = servers.read(read_state, servers.leader), servers.each(read_state)
     modes = {one: _archive_mode(its.settings) for one, its in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
         if primary.settings["archive_mode"] != "off" and _discards(primary.settings) and not servers.had:
@@ -240,6 +266,7 @@ def archiving(servers: Servers) -> Found:
 
 
 def _archive_mode(settings: dict[str, str]) -> str:
+    """Return a server's `archive_mode`, or `off` if no command or library keeps the WAL."""
     keeps = settings.get("archive_library") or (settings.get("archive_command") and not _discards(settings))
     return settings["archive_mode"] if keeps else "off"
 
@@ -258,12 +285,14 @@ def _discards(settings: dict[str, str]) -> bool:
     experiment=_KILL,
 )
 def logical_slots(servers: Servers) -> Found:
-    if not (slots := [row["slot_name"] for row in servers.read(state, servers.leader).rows("pg_replication_slots")]):
+    if not (
+        slots := [row["slot_name"] for row in servers.read(read_state, servers.leader).rows("pg_replication_slots")]
+    ):
         raise NotApplicable
     yield from (Present(f"the logical slot {slot}") for slot in slots)
     copies = {
         one: {row["slot_name"] for row in its.rows("pg_replication_slots") if row.get("wal_status") != "lost"}
-        for one, its in servers.each(state, servers.followers).items()
+        for one, its in servers.each(read_state, servers.followers).items()
     }
     for slot in slots:
         if lacking := [one for one in copies if slot not in copies[one]]:
@@ -271,7 +300,7 @@ def logical_slots(servers: Servers) -> Found:
 
 
 def _begins_tls(link: socket.socket) -> bool:
-    link.sendall(struct.pack("!IHH", 8, 1234, 5679))  # SSLRequest
+    link.sendall(SSL_REQUEST)
     return link.recv(1) == b"S"
 
 

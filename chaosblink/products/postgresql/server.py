@@ -1,4 +1,9 @@
-"""PostgreSQL: one primary, standbys that replay its log, and any pooler in front of them."""
+"""PostgreSQL and its poolers as components: how the engine asks for their roles, their health and their limits.
+
+`Postgresql` and `Pooler` implement `Server`, whose docstrings explain each method. A run asks for the role many times a
+second, and checks before and after each fault that the cluster is redundant. An application's account is enough. With
+an administrator's, the checks go deeper.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +45,9 @@ class Sql(Question):
     """The query for a server that refuses a function of the first."""
 
     def link(self, instance: Instance, known: Known) -> Link:
-        return libpq.SqlLink(self.query, self.otherwise, instance, known)
+        from chaosblink.products.postgresql.sql_link import SqlLink  # imports the client library
+
+        return SqlLink(self.query, self.otherwise, instance, known)
 
     def proves_down(self, error: BaseException) -> bool:
         return Question.proves_down(self, error) or NOT_RUNNING in str(error)
@@ -49,13 +56,13 @@ class Sql(Question):
 IDENTITY = (
     "to_char(pg_postmaster_start_time() AT TIME ZONE 'UTC', '\"the server started at\" YYYY-MM-DD HH24:MI:SS.US')"
 )
-"""Tells servers apart for any account and behind any pooler: no two start in the same microsecond."""
+"""An SQL expression that tells servers apart for any account and behind any pooler, by their start time."""
 POSITION = Sql(
     b"SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' AS at",
     otherwise=b"SELECT NULL AS at",
 )
 ROLE = Sql(f"SELECT pg_is_in_recovery() AS standby, {IDENTITY} AS identity".encode())
-"""What every provider allows. It does not tell whether a standby is attached."""
+"""The query for the role that every provider allows. It does not tell whether a standby is attached."""
 _SIZE = Sql(b"""
 SELECT sum(bytes) AS bytes, sum(CASE
     WHEN datname = current_database() THEN (
@@ -66,16 +73,17 @@ SELECT sum(bytes) AS bytes, sum(CASE
 FROM (SELECT oid, datname, pg_database_size(oid) AS bytes FROM pg_database
     WHERE NOT pg_is_in_recovery() AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT') OFFSET 0) sizes
 """)
-"""The turnover is the user's tables that a failover empties, or from which a tenth of the rows has been deleted.
+"""The size of all databases, and their *turnover*: the bytes that may vanish without any loss by a fault.
 
-The tables of other databases are not visible, so each of those counts as a whole, without the 8 MB of its catalog.
+These are the user's tables that a failover empties, or from which a tenth of the rows has been deleted. The tables of
+other databases are not visible, so each of those counts as a whole, without the 8 MB of its catalog.
 """
 EMPTY_COMMIT = Sql(b"SELECT set_config('synchronous_commit', 'local', true), txid_current()")
 """A transaction with an id logs its commit although it changes nothing. It needs no table and waits for no standby."""
 
 
 class Postgresql(Server):
-    """Queried over SQL with an application's account, and for the state of replication with an administrator's."""
+    """One primary, and the standbys that replay its log."""
 
     name = "postgresql"
     title = "PostgreSQL"
@@ -115,10 +123,10 @@ class Postgresql(Server):
 
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
-        """primary or standby."""
-        said, identity = reply[0], reply[0].get("identity", "")
-        if said["standby"]:
-            return Answer("standby", attached=said.get("attached", True), identity=identity)
+        """Return the role, primary or standby, and whether a standby receives WAL."""
+        row, identity = reply[0], reply[0].get("identity", "")
+        if row["standby"]:
+            return Answer("standby", attached=row.get("attached", True), identity=identity)
         return Answer("primary", identity=identity)
 
     @classmethod
@@ -149,8 +157,8 @@ class Postgresql(Server):
     def _trouble(self, instance: Instance) -> str:
         """Return why a server is not healthy; empty if it is."""
         try:
-            with self.administrator(instance) as asked:
-                trouble = _value(asked, TROUBLE)
+            with self.administrator(instance) as connection:
+                trouble = _value(connection, TROUBLE)
         except psycopg.Error as error:
             trouble = f"does not answer the administrator ({one_line(error)})"
         return f"{instance.name} {trouble}" if trouble else ""
@@ -181,11 +189,11 @@ class Postgresql(Server):
     def _synchronous(self, primary: Instance, standbys: list[Instance]) -> Findings:
         """Check that every standby streams through a slot and counts for synchronous commits."""
         try:
-            with self.administrator(primary) as asked:
-                senders = asked.execute(REPLICATION).fetchall()
-                named = _value(asked, "SHOW synchronous_standby_names").strip()
+            with self.administrator(primary) as connection:
+                senders = connection.execute(REPLICATION).fetchall()
+                named = _value(connection, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
-            return Findings([f"{primary.name}: {_said(error)}"])
+            return Findings([f"{primary.name}: {_on_one_line(error)}"])
         by_address = {name_at(standbys, address): state for _, address, *state in senders if address}
         states = by_address | {name: state for name, _, *state in senders}
         troubles = [f"{one.name} {why}" for one in standbys if (why := _not_synchronous(*states.get(one.name, ())))]
@@ -194,16 +202,16 @@ class Postgresql(Server):
         return Findings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")
 
     def _why_behind(self, follower: Instance) -> str:
-        with suppress(psycopg.Error), self.client(follower) as asked:
-            if (delay := _value(asked, "SHOW recovery_min_apply_delay")) != "0":
+        with suppress(psycopg.Error), self.client(follower) as connection:
+            if (delay := _value(connection, "SHOW recovery_min_apply_delay")) != "0":
                 return f"is delayed on purpose (recovery_min_apply_delay is {delay})"
         return ""
 
     def obstacles(self, instance: Instance) -> list[str]:
         """Say what the account's hanging writes wait for."""
-        with self.client(instance) as asked:
-            events = [event for (event,) in asked.execute(_WAITING)]
-            standbys = _value(asked, "SHOW synchronous_standby_names")
+        with self.client(instance) as connection:
+            events = [event for (event,) in connection.execute(_WAITING)]
+            standbys = _value(connection, "SHOW synchronous_standby_names")
         meanings = {"IPC/SyncRep": f"a synchronous standby (SyncRep; synchronous_standby_names is {standbys})"}
         return [f"writes on {instance.name} waited for {meanings.get(event, event)}" for event in events]
 
@@ -214,8 +222,8 @@ class Postgresql(Server):
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
         try:
-            with self.client(instance) as asked:
-                return str(_value(asked, "SHOW server_version"))
+            with self.client(instance) as connection:
+                return str(_value(connection, "SHOW server_version"))
         except psycopg.Error:
             return ""
 
@@ -257,13 +265,13 @@ class Postgresql(Server):
     def _failover_settings(self, instance: Instance) -> dict[str, float]:
         """Return one server's live repmgr settings (s and counts) and PostgreSQL settings (ms)."""
         try:
-            with self.administrator(instance) as asked:
+            with self.administrator(instance) as connection:
                 path = "regexp_replace(current_setting('data_directory'), '[^/]+/?$', 'repmgr.conf')"
-                written = _value(asked, f"SELECT pg_read_file({path})")
+                written = _value(connection, f"SELECT pg_read_file({path})")
                 retry = "SELECT setting FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
-                found = {"wal_retrieve_retry_interval": float(_value(asked, retry))}
+                found = {"wal_retrieve_retry_interval": float(_value(connection, retry))}
         except psycopg.Error as error:
-            raise PlatformError(f"{instance.name} did not report its settings: {_said(error)}") from None
+            raise PlatformError(f"{instance.name} did not report its settings: {_on_one_line(error)}") from None
         for name in REPMGR:
             line = re.search(rf"^{name}\s*=\s*'?(\d+)", written, re.MULTILINE)
             if line is None:
@@ -302,7 +310,7 @@ def why_asynchronous(settings: Mapping[str, str]) -> str:
     return "synchronous_commit" if settings["synchronous_commit"] in ("off", "local") else ""
 
 
-def _said(error: psycopg.Error) -> str:
+def _on_one_line(error: psycopg.Error) -> str:
     return " ".join(str(error).split())
 
 
@@ -316,6 +324,7 @@ SELECT CASE WHEN NOT pg_is_in_recovery() THEN ''
     WHEN pg_is_wal_replay_paused() THEN 'has paused its replay'
     WHEN NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') THEN 'does not stream' END
 """
+"""Returns why a standby does not follow, as the end of a sentence."""
 
 _WAITING = """
 SELECT DISTINCT wait_event_type || '/' || wait_event FROM pg_stat_activity
@@ -340,13 +349,14 @@ def _not_synchronous(state: str = "not connected", sync: str = "", has_slot: boo
 
 
 PROMOTION_MS = 1000.0
-"""pg_promote until it accepts writes: end-of-recovery record and timeline switch; 0.3 s measured on a busy machine."""
+"""Time allowed for pg_promote until the server accepts writes. It needs about 0.3 s on a busy machine."""
 
 REPMGR = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
+"""The settings of repmgr.conf that `bound` needs."""
 
 
 class Pooler(Server):
-    """It works if it passes a query on."""
+    """A pooler such as PgBouncer. It is healthy if it passes a query on."""
 
     name = "pooler"
     port = 6432

@@ -1,4 +1,7 @@
-"""Reads files on a PostgreSQL server: through SQL if the account may, and otherwise with a command on its host."""
+"""Reads the configuration files of Patroni and repmgr on a PostgreSQL server, for the rules that predict a failover.
+
+It uses `pg_read_file` if the account may, and otherwise a command on the server's host.
+"""
 
 from __future__ import annotations
 

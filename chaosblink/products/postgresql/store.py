@@ -1,4 +1,9 @@
-"""PostgreSQL with streaming replication as a store: ids are rows."""
+"""PostgreSQL as a store: the part that lets a run prove that no acknowledged write was lost.
+
+During a fault, our writers insert rows with unique ids into a scratch table. Afterwards, the engine takes the primary's
+`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones. The base class
+`Store` explains the other methods.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import server as postgresql
 from chaosblink.products.postgresql.description import MANAGED_BY, PATRONI, PATRONI_SESSIONS
 from chaosblink.products.postgresql.libpq import REFUSALS, PostgresqlRoute
-from chaosblink.products.postgresql.sweeper import PLACES, own_sweeper
+from chaosblink.products.postgresql.sweeper import LOCK_KEY, own_sweeper
 from chaosblink.products.postgresql.writer import PatientPostgresql, PostgresqlPath
 from chaosblink.waiting import Timeout, until
 
@@ -31,17 +36,18 @@ CONNECTIONS = 20
 COMMIT_WITHIN_S = 15.0
 CANCEL_WAITING = f"""
 SELECT pg_cancel_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
-WHERE locktype = 'advisory' AND classid = {PLACES} AND datname = current_database() AND usename = current_user
+WHERE locktype = 'advisory' AND classid = {LOCK_KEY} AND datname = current_database() AND usename = current_user
 """
 """Ends the writes of a killed run that still wait for a standby, and keep the tables locked."""
 _WHO_SERVES = f"""
 SELECT {postgresql.IDENTITY} AS identity, pg_is_in_recovery() AS standby, host(inet_server_addr()) AS address,
   inet_server_port() AS port, to_regclass('chaos_ops') IS NOT NULL AS has_table
 """
+"""Asks which server is behind the clients' address, and whether it has our table."""
 
 
 class Postgresql(Store):
-    """Read from each server directly instead of through a pooler."""
+    """Makes the writers, and reads their rows back from each server directly instead of through a pooler."""
 
     server = postgresql.Postgresql
     scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
@@ -64,7 +70,7 @@ class Postgresql(Store):
         return applications.CLIENTS[name](self.spec)
 
     def guarding(self) -> AbstractContextManager[None]:
-        """Run the sweeper."""
+        """Run the sweeper, which cancels the writes that our clients have abandoned."""
         return own_sweeper().running(self.spec)
 
     def position(self, leader: Instance) -> str | set[str]:
@@ -77,6 +83,7 @@ class Postgresql(Store):
             return self._held(leader)
 
     def _held(self, instance: Instance) -> set[str]:
+        """Return a server's ids; none if our table has not reached it yet."""
         with suppress(psycopg.errors.UndefinedTable):
             return set(self.ids(instance))
         return set()
@@ -98,6 +105,7 @@ class Postgresql(Store):
         return PostgresqlRoute.of(self.spec)
 
     def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
+        """Return the first column of a query's rows on one server."""
         with self._route.connect(instance) as link, link.transaction():  # a pooler would pass a plain SET on to others
             link.execute("SET LOCAL statement_timeout = 0")
             return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
@@ -105,16 +113,18 @@ class Postgresql(Store):
     def unlisted_leader(self) -> Instance | None:
         service, known = Instance("", self.name, 0, self._route.address, self._route.port, ""), self.spec.known
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
-        [said] = asking.reply_or_raise(question, service, known, PATIENCE_S)
+        [serving] = asking.reply_or_raise(question, service, known, PATIENCE_S)
         for listed in self.servers:
             identity = asking.answer(self.server, listed, known, PATIENCE_S).identity
-            is_there = listed.is_at(said["address"] or "") and said["port"] in (listed.port, listed.own_port)
-            if identity == said["identity"] or (is_there and not identity):
+            is_there = listed.is_at(serving["address"] or "") and serving["port"] in (listed.port, listed.own_port)
+            if identity == serving["identity"] or (is_there and not identity):
                 return None
-        if said["standby"] or [said] != asking.reply_or_raise(question, service, known, PATIENCE_S):  # it has restarted
+        if serving["standby"] or [serving] != asking.reply_or_raise(
+            question, service, known, PATIENCE_S
+        ):  # it has restarted
             return None
-        name = authority(said["address"], said["port"]) if said["address"] else said["identity"]
-        if not said["has_table"]:
+        name = authority(serving["address"], serving["port"]) if serving["address"] else serving["identity"]
+        if not serving["has_table"]:
             moved = f"the service of PostgreSQL has moved to {name}, which the platform file does not list"
             raise LockedOut(f"{moved}; copy {self.scratch} there too")
         return replace(service, name=name)
@@ -125,14 +135,16 @@ class Postgresql(Store):
     def settings(self, leader: Instance) -> Settings:
         names = ("synchronous_standby_names", "synchronous_commit", "fsync")
         try:
-            found = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
+            values = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
         except (*REFUSALS, psycopg.errors.UndefinedObject):
             return {"replication": "not readable"}
         with suppress(*REFUSALS):
             if self._ask(leader, PATRONI_SESSIONS)[0]:
-                found[MANAGED_BY] = PATRONI
-        waits = not postgresql.why_asynchronous(found)
-        return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
+                values[MANAGED_BY] = PATRONI
+        waits = not postgresql.why_asynchronous(values)
+        return {"replication": "synchronous" if waits else "asynchronous"} | {
+            k: v or "empty" for k, v in values.items()
+        }
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
         return postgresql_check.concerns(self._route, leader, self.servers, demand, budget.of(self.spec, self.name))

@@ -1,4 +1,9 @@
-"""Asks PostgreSQL servers what they are, how long their failover waits, and which standbys they feed."""
+"""Asks PostgreSQL servers about themselves, for the commands that write and check a platform file.
+
+`chaosblink describe` calls `ask` with a `Door`: a container's port, and the passwords in its environment. The result, a
+`Told`, says which cluster the server belongs to, which account works, and how long a failover waits. `chaosblink check`
+calls `members` to find standbys that the file lacks.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +21,11 @@ from chaosblink.components.signs import ASK_TIMEOUT_S, Door, Guess, Members, Run
 from chaosblink.products.postgresql.manager_defaults import PATRONI_WAITS_S, REPMGR_DEFAULTS
 
 Link = psycopg.Connection[Any]
-STANDBYS = """
+STANDBYS_QUERY = """
 SELECT r.application_name FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
 WHERE a.datid IS NULL AND r.application_name !~* 'pg_receive|pg_basebackup|backup|barman|wal-g|pghoard'
 """
-"""Every account sees these columns. A subscriber has a database, and the excepted programs only archive the log."""
+"""Lists the standbys for any account. A subscriber has a database, and the other programs only archive WAL."""
 USERS = {
     "POSTGRES_PASSWORD": "POSTGRES_USER",
     "POSTGRESQL_PASSWORD": "POSTGRESQL_USERNAME",
@@ -52,12 +57,10 @@ def ask(door: Door) -> Told | None:
             refusal = Told("postgresql", lacks={"password": NO_PASSWORD})
             continue
         with link, suppress(psycopg.Error):
-            facts = replace(_ask_server(link, door), settings={"username": Guess(username), "dbname": Guess(dbname)})
-            return (
-                replace(facts, account={"password": source})
-                if source
-                else replace(facts, lacks={"password": ANY_PASSWORD})
-            )
+            report = replace(_ask_server(link, door), settings={"username": Guess(username), "dbname": Guess(dbname)})
+            if source:
+                return replace(report, account={"password": source})
+            return replace(report, lacks={"password": ANY_PASSWORD})
     return refusal
 
 
@@ -102,10 +105,11 @@ def _value(link: Link, query: str) -> str:
 
 def members(servers: RunningServers) -> Members:
     """Count the standbys that the file's servers feed, also through each other."""
-    instances, fed = servers.instances(), []
+    instances, streaming = servers.instances(), []
     for instance in instances:
         with servers.client(instance) as link:
-            fed += [os.fsdecode(name) or "no name" for (name,) in link.execute(STANDBYS)]
-    surplus = max(0, len(fed) - (len(instances) - 1))
-    named = sorted(fed, key=lambda name: any(one.is_at(name) or one.name.endswith(name) for one in instances))
+            streaming += [os.fsdecode(name) or "no name" for (name,) in link.execute(STANDBYS_QUERY)]
+    surplus = max(0, len(streaming) - (len(instances) - 1))
+    # The names that match no listed server come first.
+    named = sorted(streaming, key=lambda name: any(one.is_at(name) or one.name.endswith(name) for one in instances))
     return Members([f"a standby ({name})" for name in named[:surplus]])

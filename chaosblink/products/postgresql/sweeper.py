@@ -29,15 +29,16 @@ from chaosblink.products.postgresql.libpq import REFUSALS, Connection, Postgresq
 from chaosblink.system.child_process import take_precedence
 
 WAITING_LIMIT = 45
-"""The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""
-PLACES = int.from_bytes(b"Blnk")
+"""The most writes of ours that may wait on one server. Our clients have at most 36 under way at a time."""
+LOCK_KEY = int.from_bytes(b"Blnk")
 """The first key of our advisory locks."""
 HAS_ROOM = f"""EXISTS (
-  SELECT FROM generate_series(1, {WAITING_LIMIT}) AS place WHERE pg_try_advisory_xact_lock({PLACES}, place)
+  SELECT FROM generate_series(1, {WAITING_LIMIT}) AS place WHERE pg_try_advisory_xact_lock({LOCK_KEY}, place)
 )"""
-"""The condition under which a statement may write. It keeps the limit if the sweeper cannot reach the server.
+"""The SQL condition under which a statement may write. It keeps the limit even if the sweeper is cut off.
 
-A write holds its place until its commit ends. Counting pg_stat_activity instead would triple the cost of a write.
+A write holds one of so many advisory locks until its commit ends. Counting pg_stat_activity instead would triple the
+cost of a write.
 """
 
 SWEEP = """
@@ -79,7 +80,7 @@ AWAITED_S = 3.0
 
 
 class Sweeper:
-    """A client process's side of its sweeper: marks the statements, and reports those that it has abandoned."""
+    """A client's handle on its sweeper, a forked process. It marks statements, and reports those it has abandoned."""
 
     def __init__(self) -> None:
         self.name = f"chaosblink-{secrets.token_hex(8)}"
@@ -101,11 +102,11 @@ class Sweeper:
     @contextmanager
     def running(self, spec: Spec) -> Iterator[None]:
         """Fork the sweeper, which outlives this process. Enter this before any thread or event loop starts."""
-        theirs, self._pipe = os.pipe()
+        read_end, self._pipe = os.pipe()
         ended, alive = os.pipe()
         if not (pid := os.fork()):
-            _detach_and_sweep(spec, self.name, theirs, alive)
-        os.close(theirs)
+            _detach_and_sweep(spec, self.name, read_end, alive)
+        os.close(read_end)
         os.close(alive)
         os.set_blocking(self._pipe, False)
         try:
@@ -154,6 +155,7 @@ class _Sweeping:
         self._lifelines: dict[Instance, Connection] = {}
 
     async def run(self, pipe: int) -> None:
+        """Sweep whenever the client writes to the pipe, and a last time when the client ends and so closes it."""
         following = asyncio.create_task(follow(self._spec.book, partial(update_instances, self._spec.instances)))
         reader = asyncio.StreamReader()
         loop = asyncio.get_running_loop()

@@ -1,7 +1,8 @@
-"""Turns the live settings of Patroni, repmgr and PgPool into the times for which they wait in a failover.
+"""Computes from the live settings of Patroni, repmgr and PgPool how long each of them waits in a failover.
 
-`of_standby` and `of_service` read the settings from servers. `of_patroni`, `of_repmgr` and `of_pgpool` do the sums.
-A setting that cannot be read gives no wait, and the report then leaves that part of an outage unexplained.
+The report uses these `Wait`s to explain an outage, and to name the setting that would shorten it. `of_standby` and
+`of_service` read the settings from servers. `of_patroni`, `of_repmgr` and `of_pgpool` do the sums. A setting that
+cannot be read gives no wait, and that part of an outage stays unexplained.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Writes rows into PostgreSQL as an application does, and decides which failures prove that nothing was committed."""
+"""Our own writers for PostgreSQL. They insert rows with unique ids during a fault, as a Jepsen client would.
+
+A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
+After an error, `verdict` decides between `fail`, if nothing can have been committed, and `unknown`. Timed paths give up
+after a deadline, and measure the outage. *Patient* paths wait for any answer, and so catch a write that a frozen old
+primary acknowledges late.
+"""
 
 from __future__ import annotations
 
@@ -71,6 +77,7 @@ _REFUSALS = {
         r"server closed the connection|reset by peer|Broken pipe|connection is (lost|closed)"
     ),
 }
+"""Short names for the errors without a SQLSTATE, by libpq's words."""
 
 
 def is_certain(error: BaseException) -> bool:
@@ -88,12 +95,12 @@ def reason(error: BaseException) -> str:
     for name, pattern in _REFUSALS.items():
         if pattern.search(text):
             return name
-    if _own_words(error):
+    if _server_message(error):
         return "login-refused"
     return f"{type(error).__name__}: {text.strip().splitlines()[-1][:80] if text.strip() else ''}"
 
 
-def _own_words(error: BaseException) -> str:
+def _server_message(error: BaseException) -> str:
     """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
     if isinstance(error, psycopg.Error) and error.sqlstate:
         return error.diag.message_primary or ""
@@ -110,6 +117,7 @@ INSERT = (
     f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} "
     f"RETURNING host(inet_server_addr()), NULL, {IDENTITY}"
 )
+"""Returns the server's address, no transfer, and its identity. It inserts nothing while too many writes wait."""
 
 ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS chaos_accounts (
@@ -134,7 +142,10 @@ INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
 RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved),
   {IDENTITY}
 """
-"""Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
+"""An INSERT that also moves 1 between two accounts, so that a checker can see a torn or forked transaction.
+
+It skips the transfer if another one has locked an account, because a measured write must not wait for a lock.
+"""
 
 
 def options(address: str, port: int, user: str, database: str, password_file: str) -> dict[str, Any]:
@@ -158,7 +169,7 @@ def cut_off(connection: Connection) -> bool:
 
 
 class PostgresqlPath:
-    """`postgresql/persistent` and `postgresql/fresh`; a fresh one connects for every operation."""
+    """The timed paths `postgresql/persistent` and `postgresql/fresh`; the latter connects for each write."""
 
     op = "insert"
 
@@ -192,13 +203,13 @@ class PostgresqlPath:
     async def operate(self, attempt: Attempt) -> None:
         """Insert the attempt's id, sometimes with a transfer; the answer names the server that committed it."""
         connection = await (self._connect() if self._fresh else self._take())
-        sound = False
+        is_reusable = False
         try:
             written = await self._insert(connection, attempt)
-            sound = not connection.closed
+            is_reusable = not connection.closed
         finally:
             attempt.abort = None
-            await self._release(connection, sound)
+            await self._release(connection, is_reusable)
         if not written:
             raise Refused("too-many-waiting")
 
@@ -209,7 +220,7 @@ class PostgresqlPath:
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
-        attempt.said = quotes.safe(_own_words(error), [self._options.get("password", "")])
+        attempt.said = quotes.safe(_server_message(error), [self._options.get("password", "")])
         if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.are_spent:
             return "fail", "deadline-behind-unanswered-writes"
         return judge(error, attempt, is_certain(error), reason(error))
@@ -231,6 +242,7 @@ class PostgresqlPath:
             return await self._dial(host=last[0], port=last[1])
 
     async def _dial(self, **place: object) -> Connection:
+        """Connect within the budget. Retry with a rotated account, or with all CAs, if the error suggests that."""
         options, every_ca = self._options | place, self._route.ca_file
         try:
             return await self._budgets.connect(connect_async, with_addresses(options))
@@ -275,20 +287,23 @@ class PostgresqlPath:
         A pooler beside a server reaches it over loopback or a Unix socket, which look the same on every server. Any
         further address of a machine may be a floating one, which the next leader takes over.
         """
-        there = {one.name for one in self._spec.instances if one.component == "postgresql" and one.address == address}
-        return there.pop() if len(there) == 1 else identity
+        at_address = {
+            one.name for one in self._spec.instances if one.component == "postgresql" and one.address == address
+        }
+        return at_address.pop() if len(at_address) == 1 else identity
 
     def _statement(self, attempt: Attempt) -> str:
+        """Return the next INSERT, marked so that the sweeper cancels it when the attempt's deadline has passed."""
         now, statement = time.monotonic(), INSERT
         if now >= self._transfer_at:
             self._transfer_at, statement = now + TRANSFER_EVERY_S, TRANSFER
         left_ms = max(0, ceil(1000 * (attempt.start / 1e9 + attempt.deadline_s - now)))
         return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
 
-    async def _release(self, connection: Connection, sound: bool) -> None:
+    async def _release(self, connection: Connection, is_reusable: bool) -> None:
         if self._fresh:
             await connection.close()
-        elif sound:
+        elif is_reusable:
             self._kept.give(connection)
             if not self._patient and self._budgets.of(connection).is_spent:  # the other paths need some room too
                 await self.close()
@@ -299,7 +314,7 @@ class PostgresqlPath:
 
 
 class PatientPostgresql(PostgresqlPath):
-    """Inserts through the edge, or at whichever server libpq finds to be the primary."""
+    """The patient paths: through the clients' address, or directly at the server that libpq finds to lead."""
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)

@@ -1,7 +1,8 @@
-"""Checks the certificate of a Redis or Sentinel that is reached by its address, before the password is sent.
+"""The TLS settings of our clients for Redis and Sentinel, and the check of a server that is reached by its address.
 
 redis-py can only demand the name that it has dialled. It also trusts the system's CAs besides the given one, so without
-a check of the name, any public certificate would do.
+a check of the name, any public certificate would do. Our own check runs after the handshake, and before the password is
+sent. The settings come from environment variables, which all processes of a run inherit.
 """
 
 from __future__ import annotations
@@ -62,4 +63,5 @@ def _check(secured: Any, ca_file: str, names: Sequence[str]) -> None:
 
 @lru_cache(maxsize=4)
 def _without_spaces(file: str, _written_at: int) -> str:
+    """Return a PEM file's text without white space. The time of its last change only renews the cache."""
     return re.sub(r"\s", "", Path(file).read_text(encoding="ascii", errors="ignore"))

@@ -1,4 +1,10 @@
-"""The rules for Redis, Valkey and Sentinel in manifests, and the values that repair Bitnami's charts and redis-ha."""
+"""The chart rules for Redis, Valkey and Sentinel, with repairs for Bitnami's charts and for redis-ha.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
+a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
+as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
+values from `_repairs` that would fix a violation.
+"""
 
 from __future__ import annotations
 
@@ -23,17 +29,22 @@ from chaosblink.conformance.charts.rules import (
 from chaosblink.recording.chart_results import FAIL_OVER
 
 KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
+"""The experiments that would prove a violation on a real cluster."""
 _NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
 _USES_SENTINELS = re.compile(r"""(?i)\b26379\b|sentinels?(_?enabled)?["']?[=:] *["']?(true|yes|1)\b""")
-_NEEDED = re.compile(r"""(?im)(?:^[ \t]*|--)rename-command +["']?(SLAVEOF|CONFIG|CLIENT|MULTI|EXEC)\b""")
+_RENAMED_FAILOVER_COMMAND = re.compile(
+    r"""(?im)(?:^[ \t]*|--)rename-command +["']?(SLAVEOF|CONFIG|CLIENT|MULTI|EXEC)\b"""
+)
 """The commands of the transaction with which Sentinel promotes a replica. It fails if one of them is unknown."""
 _LONGEST_WAIT_MS = 120_000
 """The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
 _OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!rename-command|min-replicas|# End).")
+"""Finds a line in Bitnami's replica.conf that the user has supplied, other than those of our own repair."""
 _BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
+    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     count = max(3, pods.replicas)
     if pods.comes_from("redis-ha-statefulset.yaml"):
         return {
@@ -78,8 +89,8 @@ def _setting(server: Container, name: str) -> str | None:
     return found[-1].strip("\"' ") if found else None
 
 
-def _hidden(server: Container) -> Undecided | None:
-    """Say so if a server's settings come from a file or a script that the manifests lack."""
+def _undecided_if_hidden(server: Container) -> Undecided | None:
+    """Return `Undecided` if a server's settings come from a file or a script that the manifests lack."""
     names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.words)) and not server.readable
     source = server.unseen or ("its image" if names_a_file else "")
     return Undecided(f"{server} gets its settings from {source}") if source else None
@@ -89,14 +100,14 @@ def _is_cluster(server: Container) -> bool:
     return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
 
 
-def _idle(server: Container) -> Violation | Undecided | None:
-    """Say so if no other pod can reach a server or a Sentinel."""
+def _unreachable(server: Container) -> Violation | Undecided | None:
+    """Return a violation if no other pod can reach a server or a Sentinel."""
     if server.words[:1] == ["sleep"]:
         return Violation(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
     binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
     is_tunnelled = any(re.search("tunnel|proxy|envoy", box.image) for box in server.workload.containers)
     if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
-        return _hidden(server) or Violation(
+        return _undecided_if_hidden(server) or Violation(
             f"{server} binds only the loopback address", "add the pod's address to `bind`"
         )
     return HOLDS
@@ -131,14 +142,19 @@ def candidate(release: ChartRelease) -> ChartFindings:
         else:
             yield HOLDS
     for servers, sentinels in _watched(release):
-        yield from map(_idle, [*servers, *sentinels])
-        for server, name in ((box, name.upper()) for box in servers for name in _NEEDED.findall(box.everything)):
+        yield from map(_unreachable, [*servers, *sentinels])
+        for server, name in (
+            (box, name.upper()) for box in servers for name in _RENAMED_FAILOVER_COMMAND.findall(box.everything)
+        ):
             if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
                 why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
-                yield _hidden(sentinels[0]) or Violation(why, "keep that command, and deny it to clients with an ACL")
+                yield _undecided_if_hidden(sentinels[0]) or Violation(
+                    why, "keep that command, and deny it to clients with an ACL"
+                )
 
 
 def _quorum(sentinel: Container) -> int:
+    """Return the quorum in a Sentinel's configuration; 0 if the manifests do not show it."""
     found = re.search(r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.everything)
     return int(found[1] or found[2]) if found else 0
 
@@ -159,7 +175,9 @@ def quorum(release: ChartRelease) -> ChartFindings:
             yield Violation(why, "lower `down-after-milliseconds`, for example to 5000")
         count, agreed = pod_count(sentinels), _quorum(sentinels[0])
         if count - 1 >= (needed := max(agreed, count // 2 + 1)):
-            yield HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _hidden(sentinels[0])
+            yield (
+                HOLDS if agreed or "sentinel monitor" in sentinels[0].everything else _undecided_if_hidden(sentinels[0])
+            )
             continue
         lost = "pod" if sentinels[0].workload is servers[0].workload else "node"
         why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {names_of(sentinels)}"
@@ -187,11 +205,11 @@ def masterauth(release: ChartRelease) -> ChartFindings:
     for servers in (one for one in release.sets("redis") if pod_count(one) > 1):
         sentinels = electors_of(release, servers, "sentinel")
         for server in servers:
-            yield _hidden(server)
+            yield _undecided_if_hidden(server)
             written, sent = _setting(server, "requirepass"), _setting(server, "(?:master|primary)auth")
             could_lead = bool(sentinels) or re.search("(replica|slave)of", server.everything)
             is_literal = "$" not in f"{written}{sent}"
-            may_send = _hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
+            may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
             if written and could_lead and not may_send:
                 yield Violation(
                     f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password"
@@ -210,6 +228,7 @@ def masterauth(release: ChartRelease) -> ChartFindings:
 
 
 def _compared(server: Container, own: Value | None, others: dict[str, Value | None]) -> ChartFindings:
+    """Yield a violation for each of the `others` whose password differs from the server's own."""
     for who, other in others.items():
         if not own or not other or own.origin == other.origin or (own.text and own.text == other.text):
             continue
@@ -231,7 +250,7 @@ def lone_master(release: ChartRelease) -> ChartFindings:
     for server in (box for servers, _ in _watched(release) for box in servers):
         if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
             values = release.repair(server.workload, "replica")
-            yield _hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
+            yield _undecided_if_hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
         else:
             yield HOLDS
 
@@ -268,7 +287,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
         elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
             yield Violation(f"{server} has neither `appendonly` nor `save`")
         else:
-            yield _hidden(server)
+            yield _undecided_if_hidden(server)
 
 
 @chart_rule(

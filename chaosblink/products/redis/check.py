@@ -1,4 +1,8 @@
-"""Asks Redis and its Sentinels what the suite's lists and connections would do there, and what Redis has evicted."""
+"""Checks before a run that our lists and connections fit on a user's Redis, and tells evicted writes from lost ones.
+
+An `Obstacle` forbids the run, such as a server so full that our data would evict the user's keys. A `Concern` is only a
+warning. During a run, `sample` records the servers' evictions, so that `evicted` can excuse those writes.
+"""
 
 from __future__ import annotations
 
@@ -24,23 +28,23 @@ CONNECTIONS = 20
 """Connections to the master that the clients may hold at once."""
 
 
-def of_server(name: str, told: Fields) -> Iterator[Concern]:
+def of_server(name: str, info: Fields) -> Iterator[Concern]:
     """Yield what a server's INFO says against a run; a replica counts too, because it may lead next."""
-    if told.get("cluster_enabled"):
+    if info.get("cluster_enabled"):
         yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
-    if "maxclients" in told and (free := told["maxclients"] - told["connected_clients"]) < CONNECTIONS:
+    if "maxclients" in info and (free := info["maxclients"] - info["connected_clients"]) < CONNECTIONS:
         need = f"the clients need {CONNECTIONS} and would lock your applications out"
-        step = f"on {name}, run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {how_to_save(told)}"
+        step = f"on {name}, run `CONFIG SET maxclients {info['maxclients'] + 2 * CONNECTIONS}` and {how_to_save(info)}"
         yield Obstacle(
-            f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so {step}"
+            f"maxclients of {name} is {info['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )
-    limit, policy = told.get("maxmemory", 0), told.get("maxmemory_policy", "")
-    free = max(0, limit - told.get("used_memory", 0) + told.get("mem_not_counted_for_evict", 0))
+    limit, policy = info.get("maxmemory", 0), info.get("maxmemory_policy", "")
+    free = max(0, limit - info.get("used_memory", 0) + info.get("mem_not_counted_for_evict", 0))
     if limit and free < ROOM:
         effect = "make it refuse your writes (OOM)" if policy == "noeviction" else f"evict your keys ({policy})"
-        full = f"{name} has {free / 2**20:.1f} MiB left below its maxmemory of {told['maxmemory_human']}"
+        full = f"{name} has {free / 2**20:.1f} MiB left below its maxmemory of {info['maxmemory_human']}"
         yield Obstacle(f"{full}, so the scratch data could {effect}; free or add {ROOM // 2**20} MiB")
-    elif evicts_any_key(told) and told["role"] == "master":
+    elif evicts_any_key(info) and info["role"] == "master":
         yield Concern(f"maxmemory-policy is {policy}: if Redis fills up and evicts the scratch data, loss is unknown")
 
 
@@ -52,16 +56,16 @@ def how_to_save(*servers: Fields) -> str:
     return "`CONFIG REWRITE`" + ("" if all(files) else " (a server without a file needs that in its start command)")
 
 
-def of_provider(told: Fields) -> Iterator[Concern]:
+def of_provider(info: Fields) -> Iterator[Concern]:
     """Yield a warning for each limit that a managed service leaves out of INFO."""
     for field, what in (("maxmemory", "free memory, and whether keys are evicted"), ("maxclients", "free connections")):
-        if field not in told:
+        if field not in info:
             yield Concern(f"not checked: {what} (INFO has no {field})")
 
 
-def evicts_any_key(told: Fields) -> bool:
+def evicts_any_key(info: Fields) -> bool:
     """Return whether a full server also evicts keys without an expiry, as the suite's are."""
-    return bool(told.get("maxmemory")) and str(told.get("maxmemory_policy")).startswith("allkeys")
+    return bool(info.get("maxmemory")) and str(info.get("maxmemory_policy")).startswith("allkeys")
 
 
 def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
@@ -72,15 +76,17 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
         except redis.ReadOnlyError:  # a replica checks the command's name and the account's rights first
             continue
         except redis.ResponseError as error:
-            said = str(error).partition(", with args beginning")[0]
+            reply = str(error).partition(", with args beginning")[0]
             if isinstance(error, redis.exceptions.NoPermissionError):
-                yield Obstacle(f"{name} answers: {said}; {ALLOW_COMMANDS_FIX}")
-            elif "unknown command" in said:
-                yield Obstacle(f"{name} answers: {said}; the clients need it, so test on servers that do not rename it")
-            elif "wrong number of arguments" in said:
+                yield Obstacle(f"{name} answers: {reply}; {ALLOW_COMMANDS_FIX}")
+            elif "unknown command" in reply:
+                yield Obstacle(
+                    f"{name} answers: {reply}; the clients need it, so test on servers that do not rename it"
+                )
+            elif "wrong number of arguments" in reply:
                 continue
             else:
-                yield Obstacle(f"{name} answers {words[0]} with: {said}")
+                yield Obstacle(f"{name} answers {words[0]} with: {reply}")
             return
 
 
@@ -100,10 +106,10 @@ EVICTIONS = "evictions.jsonl"
 """Samples of the servers' counters in a round's folder, because a killed master takes its counter with it."""
 
 
-def sample(folder: Path, told: Fields) -> None:
+def sample(folder: Path, info: Fields) -> None:
     """Record a server's count of evicted keys, if its policy may evict the suite's."""
-    if evicts_any_key(told):
-        fields = {name: told[name] for name in ("run_id", "evicted_keys", "maxmemory_policy", "maxmemory_human")}
+    if evicts_any_key(info):
+        fields = {name: info[name] for name in ("run_id", "evicted_keys", "maxmemory_policy", "maxmemory_human")}
         with (folder / EVICTIONS).open("a", encoding="utf-8") as lines:
             lines.write(json.dumps(fields) + "\n")
 
@@ -123,9 +129,11 @@ def evicted(folder: Path, written: list[Operation], held: set[str]) -> tuple[lis
         if op.outcome == "ok":
             lists[op.path].append(op.id)
     keys = sum(max(seen) - min(seen) for seen in counts.values())
-    gone = [one for ids in lists.values() for one in takewhile(lambda one: one not in held, ids)]
-    if not keys or not gone:
+    missing = [one for ids in lists.values() for one in takewhile(lambda one: one not in held, ids)]
+    if not keys or not missing:
         return [], ""
     policy = f"maxmemory {samples[-1]['maxmemory_human']}, {samples[-1]['maxmemory_policy']}"
-    evidence = f"Redis evicted {keys} keys during the round ({policy}), and with them {len(gone)} of the suite's writes"
-    return gone, evidence
+    evidence = (
+        f"Redis evicted {keys} keys during the round ({policy}), and with them {len(missing)} of the suite's writes"
+    )
+    return missing, evidence

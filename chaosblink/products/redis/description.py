@@ -1,6 +1,9 @@
-"""What a platform file may say about Redis and Sentinel, how `describe` finds them, and what their errors mean.
+"""What the user sees of Redis and Sentinel: their entries in a platform file, how to find them, and advice on errors.
 
-To support another chart, add it to INSTALLERS.
+- `RedisEntry` and `SentinelEntry` declare the keys of the entries, and read them from a connection URL.
+- `REDIS` and `SENTINEL` let `chaosblink describe` recognize the servers. To support another chart, add it to
+  `INSTALLERS`.
+- `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
 """
 
 from __future__ import annotations
@@ -35,16 +38,16 @@ else:
     survey = Library("chaosblink.products.redis.survey")
 
 USERNAME = Setting("a name")
-"""Not taken from the account unasked: a secret that other servers share may name their user."""
+"""Unlike other products' user, it is not taken from the Secret unasked: a shared one may name another's user."""
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
 NAMES_VARIABLE = "CHAOSBLINK_REDIS_NAMES"
-"""Environment variable: the service's setting `CERTIFIED_NAMES`."""
+"""The environment variable that tells our client processes which names a server's certificate may have."""
 _NO = ("0", "f", "false", "n", "no")
 """The values that turn a switch in redis-py's URLs off."""
 _SECONDS = Setting("seconds above 0, as in 0.5", r"(?=.*[1-9])\d{0,5}\.?\d{1,6}")
 TIMEOUTS = ("socket_timeout", "socket_connect_timeout")
-"""The options of redis-py that apply only to the stock clients. The probers have their own deadlines."""
+"""redis-py's timeouts. They apply only to the clients that imitate an application; our own have deadlines."""
 
 
 class RedisEntry(Entry):
@@ -66,13 +69,15 @@ class RedisEntry(Entry):
     @classmethod
     def from_url(cls, url: Url) -> Values:
         """Take the account, the database, the timeouts and the TLS options, as redis-py and Celery write them."""
-        said = super().from_url(url) | {"db": url.options.get("db", url.path.strip("/")).lstrip("0")}
-        said |= {key: url.options[key] for key in TIMEOUTS if re.fullmatch(_SECONDS.pattern, url.options.get(key, ""))}
-        if "password" not in said and "username" in said:  # as redis-cli reads redis://PASSWORD@host
-            said["password"] = said.pop("username")
-        if said.get("username") == "default":  # servers without ACLs refuse any name
-            del said["username"]
-        return {name: value for name, value in (said | _tls_of(url)).items() if value}
+        values = super().from_url(url) | {"db": url.options.get("db", url.path.strip("/")).lstrip("0")}
+        values |= {
+            key: url.options[key] for key in TIMEOUTS if re.fullmatch(_SECONDS.pattern, url.options.get(key, ""))
+        }
+        if "password" not in values and "username" in values:  # as redis-cli reads redis://PASSWORD@host
+            values["password"] = values.pop("username")
+        if values.get("username") == "default":  # servers without ACLs refuse any name
+            del values["username"]
+        return {name: value for name, value in (values | _tls_of(url)).items() if value}
 
     @classmethod
     def checks_names(cls, service: Service) -> bool:
@@ -145,6 +150,7 @@ OTHER_KEYS = {"password": ("redis-password", "valkey-password", "auth")}
 
 
 def _of_both(*endings: str) -> tuple[str, ...]:
+    """Return the variables with these endings, for both Redis and Valkey."""
     return tuple(f"{product}_{ending}" for product in ("REDIS", "VALKEY") for ending in endings)
 
 
@@ -152,7 +158,7 @@ PASSWORD = _of_both("PASSWORD", "PASSWORD_FILE")
 
 
 class RedisSigns(Signs):
-    """Also asks the servers."""
+    """Recognizes Redis, and asks its servers."""
 
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door, "redis")
@@ -165,7 +171,7 @@ class RedisSigns(Signs):
 
 
 class SentinelSigns(RedisSigns):
-    """Also proposes the master's name."""
+    """Recognizes Sentinels, asks them, and proposes the name under which they watch the master."""
 
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door, "sentinel")
@@ -213,7 +219,7 @@ SENTINEL = SentinelSigns(
 
 
 _FOR_COMMANDS = "`chaosblink conformance` gives the commands, if the servers' state makes them safe"
-"""A report is read long after its run, so it cannot know whether a command is safe."""
+"""A report is read long after its run, so it points to that command instead of printing a risky one."""
 ALLOW_COMMANDS_FIX = (
     "allow the user INFO, RPUSH, LRANGE and DEL on chaos:* on every server, and save that in their files"
 )
@@ -222,7 +228,7 @@ RETURNS_AS_MASTER = re.compile("-(master-restart|all-kill)$")
 
 
 class RedisAdvice(Advice):
-    """Also explains lost writes."""
+    """Explains lost writes, and a failover without a quorum."""
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name a restart without data, or else the asynchronous replication."""

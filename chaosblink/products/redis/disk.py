@@ -19,6 +19,7 @@ class RedisDisk(Disk):
     script = Path(__file__).with_name("disk.sh").read_text(encoding="utf-8")
 
     def lacks(self) -> str:
+        """Return the settings without which a full disk would not affect this server; empty if it has them."""
         with suppress(redis.RedisError, KeyError), self._client() as client:
             if (info := client.info())["aof_enabled"]:
                 return ""
@@ -29,7 +30,10 @@ class RedisDisk(Disk):
         return ""
 
     def prompt(self, is_full: bool) -> bool:
-        """Ask for a snapshot, unless the last one has already shown the state of the disk."""
+        """Make the server notice that its disk is full, or free again, and return whether it has.
+
+        It does so by asking for a snapshot, unless the last one has already shown the state of the disk.
+        """
         with suppress(redis.RedisError, KeyError), self._client() as client:
             info = client.info("persistence")
             if info["aof_enabled"] or (info["rdb_last_bgsave_status"] != "ok") == is_full:

@@ -1,4 +1,9 @@
-"""Follows a failover of one set as the Sentinels would make it (Redis's sentinel.c)."""
+"""Predicts which replica the Sentinels would promote now, by repeating their choice (sentinel.c in Redis).
+
+`Failover` holds the `State` of each server, which is its replies to INFO, CONFIG GET and ACL LIST, and the `View` of
+each Sentinel, which is its entries for the master and the replicas. Both are kept by the server's name. The conformance
+rules in `successor_rules.py` ask it their questions.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +22,8 @@ from chaosblink.products.redis.readings import (
     Renamings,
     State,
     View,
-    state,
-    watched,
+    read_state,
+    read_views,
 )
 
 _PING_MS, _INFO_MS = 5000, 30_000
@@ -33,7 +38,7 @@ def is_reached(entry: Fields) -> bool:
     return not is_down and bool(entry["runid"]) and int(entry["last-ok-ping-reply"]) <= _PING_MS
 
 
-def place(entry: Fields) -> str:
+def address_of(entry: Fields) -> str:
     """Return the address at which a Sentinel looks for a server."""
     return authority(entry["ip"], entry["port"])
 
@@ -44,40 +49,41 @@ def admits(server: State, follower: State) -> bool:
     if password and not follower.settings.get("masteruser") and _is_open(server):
         return False  # AUTH without a name is an error if the default user has no password
     try:
-        accepted = server.users.get(copier(follower), frozenset())
+        accepted = server.users.get(replication_user(follower), frozenset())
     except NotChecked:
-        if copier(follower) != "default" or not server.settings["requirepass"]:
+        if replication_user(follower) != "default" or not server.settings["requirepass"]:
             raise
         return server.settings["requirepass"] == password
     return bool(accepted & {"nopass", f"#{sha256(password.encode()).hexdigest()}"})
 
 
 def _is_open(server: State) -> bool:
+    """Return whether a server's default user needs no password."""
     return not server.settings["requirepass"] and "nopass" in server.users.get("default", ())
 
 
-def copier(follower: State) -> str:
+def replication_user(follower: State) -> str:
     """Return the user as which a server logs in to its master."""
     return (follower.settings["masterauth"] and follower.settings.get("masteruser")) or "default"
 
 
 class Failover:
-    """The servers of one set that answer, and the views of the Sentinels that do."""
+    """One master with its replicas and its Sentinels, as far as they answer."""
 
     def __init__(self, servers: Servers) -> None:
         servers.need_single_servers()
         self.leader, self._servers = servers.leader.name, servers
-        self.states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
+        self.states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
         if not sentinels.instances():
             raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
         name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
-        asking = replace(servers, gaps=[])  # the Sentinels' own rules report a silent one
-        if not (views := asking.each(watched, [one for one in sentinels.instances() if one.address])):
-            raise next(iter(asking.gaps), ConnectionError("no Sentinel runs"))
+        quietly = replace(servers, gaps=[])  # the Sentinels' own rules report a silent one
+        if not (views := quietly.each(read_views, [one for one in sentinels.instances() if one.address])):
+            raise next(iter(quietly.gaps), ConnectionError("no Sentinel runs"))
         if servers.gaps:
             raise servers.gaps.pop()
-        watching = {one: its[name] for one, its in views.items() if its[name].master}
+        watching = {one: by_master[name] for one, by_master in views.items() if by_master[name].master}
         self.views = {one: view for one, view in watching.items() if self.name_of(view.master) == self.leader}
         self.astray = {one: view.master for one, view in watching.items() if one not in self.views}
         aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
@@ -87,16 +93,16 @@ class Failover:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
         by_id = (name for name, its in self.states.items() if its.info["run_id"] == entry["runid"])
         by_address = (one.name for one in self._servers.answers if _is_at(one, entry["ip"], int(entry["port"])))
-        return next(by_id, "") or next(by_address, place(entry))
+        return next(by_id, "") or next(by_address, address_of(entry))
 
     def reached(self, view: View) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders. It does not list those that are not announced."""
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
-        found = {self.name_of(each): each for each in fresh}
+        reachable = {self.name_of(each): each for each in fresh}
         for name, its in self.states.items():
             if its.info.get("replica_announced") == 0 and its.sentinel_users:
-                found[name] = {}
-        return {name: each for name, each in found.items() if name != self.leader}
+                reachable[name] = {}
+        return {name: each for name, each in reachable.items() if name != self.leader}
 
     def choice(self, view: View) -> list[str]:
         """Return the replicas of which a Sentinel promotes one. Their offsets at that moment decide between them."""
@@ -108,7 +114,10 @@ class Failover:
         return [name for name, rank in ranks.items() if rank == min(ranks.values())]
 
     def _standing(self, name: str, entry: Fields) -> tuple[int, bool, int]:
-        """Prefer the server's own INFO, which a Sentinel reads again before it chooses."""
+        """Return a replica's priority, whether it is detached from the master, and for how many milliseconds.
+
+        The server's own INFO counts before the Sentinel's entry, because a Sentinel reads that again before it chooses.
+        """
         if name not in self.states:
             is_detached = entry["master-link-status"] != "ok"
             return int(entry["slave-priority"]), is_detached, int(entry["master-link-down-time"])
@@ -153,15 +162,15 @@ class Failover:
 
     def _renamings(self) -> list[dict[str, str]]:
         """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
-        servers, found = self._servers, []
+        servers, files = self._servers, []
         if not servers.parts or "selector" in servers.entry:
             return []
         for one in servers.component.neighbour("sentinel").instances():
             if view := self.views.get(one.name):
                 if (file := servers.read(Renamings(view.own["config_file"], view.master["name"]), one)) is None:
                     return []
-                found.append(file)
-        return found
+                files.append(file)
+        return files
 
     def replicas_of(self, successor: str) -> int:
         """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
@@ -170,13 +179,18 @@ class Failover:
         return new.replicas + sum(name not in self.states or self._can_follow(name, new) for name in others)
 
     def _can_follow(self, name: str, master: State) -> bool:
+        """Return whether the Sentinels can redirect a replica to a new master, and that master lets it copy."""
         replica = self.states[name]
         with suppress(NotChecked):  # the rule about promotions reports that
             if self.misnamed(name) or self.refusals(replica):
                 return False
-        return admits(master, replica) and not master.hidden(COPYING) and not master.denied(copier(replica), COPYING)
+        return (
+            admits(master, replica)
+            and not master.hidden(COPYING)
+            and not master.denied(replication_user(replica), COPYING)
+        )
 
 
 def _is_at(server: Instance, host: str, port: int) -> bool:
-    """A forwarded or published port has another number than the server's own."""
+    """Return whether a Sentinel's address means this server. A forwarded port has another number than its own."""
     return server.is_at(host) and port == (server.port if host == server.address else server.own_port or server.port)

@@ -1,4 +1,8 @@
-"""Words the commands that change a running Redis, and withholds those that its present state makes unsafe."""
+"""Writes the fixes that Redis's conformance rules print, as commands that the user can paste.
+
+A command that is right for a healthy cluster can lose data in a sick one. So each function first looks at the servers'
+present `State`, and returns the step that must come first if the command is not safe yet. `states` are by server name.
+"""
 
 from __future__ import annotations
 
@@ -13,21 +17,23 @@ from chaosblink.products.redis.failover import Failover
 from chaosblink.products.redis.readings import State
 
 SAVES = ("rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status")
+"""The fields of INFO that say whether saving works."""
 MIN_REPLICAS, MAX_LAG = "min-replicas-to-write", "min-replicas-max-lag"
 LIMITS = ("maxmemory", "maxclients", "proto-max-bulk-len", "client-query-buffer-limit")
 RESTARTS = (
     "that needs a restart: take one replica at a time, and the master only after a switchover; "
     f"writes stop while fewer than {MIN_REPLICAS} replicas follow"
 )
+"""The advice for a change that cannot be made while a server runs."""
 
 
 UNFINISHED = "first let {} finish the append-only file, then ask again"
 
 
-def if_calm(servers: Servers, fix: str) -> str:
-    """Return a fix that removes an obstacle, unless the Sentinels are only waiting for that.
+def unless_failover_pending(servers: Servers, fix: str) -> str:
+    """Return a fix that lets the Sentinels act, unless they would then replace the master at once.
 
-    While they take the master for dead or for a replica, the same command would replace it, and lose its writes.
+    While they take the master for dead or for a replica, the command would start a failover, and lose its writes.
     """
     if len(servers.leaders) != 1:
         return "first let exactly one master lead, then ask again"
@@ -40,7 +46,7 @@ def if_calm(servers: Servers, fix: str) -> str:
     return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
 
 
-def if_nothing_is_wiped(servers: Servers, states: Mapping[str, State], fix: str) -> str:
+def unless_data_is_wiped(servers: Servers, states: Mapping[str, State], fix: str) -> str:
     """Return a fix that lets replicas connect, unless one has more data than the master, which it would then copy."""
     if len(servers.leaders) != 1 or not (master := states.get(servers.leader.name)):
         return "first let exactly one master lead, then ask again"
@@ -129,5 +135,5 @@ def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
 
 
 def _has_listeners(server: State) -> bool:
-    """The Sentinels share one channel."""
+    """Return whether clients subscribe to a server. One channel does not count, because the Sentinels use it."""
     return bool(server.info["pubsub_patterns"] or server.info["pubsub_channels"] > 1)

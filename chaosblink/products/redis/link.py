@@ -1,4 +1,9 @@
-"""How clients reach Redis and its Sentinels, and the connections of those that use asyncio."""
+"""The asyncio connections of our own clients to Redis and its Sentinels.
+
+`RedisRoute` is all that a writer needs to find the master. `CommandLink` asks one server for its state, many times a
+second. These connections never retry, and share their TLS context and cached addresses, so that a slow reply is the
+server's doing and not ours.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +32,7 @@ from chaosblink.products.redis import certificates
 
 @dataclass(frozen=True, slots=True)
 class RedisRoute(Route):
-    """Redis: masters are found by asking the Sentinels among `instances` for `set-<n>`; `edge_*` is `redis-master`."""
+    """How our clients reach Redis: by asking the Sentinels for the master, or through a proxy at `edge_*`."""
 
     name: ClassVar = "redis"
     password_file: str
@@ -52,14 +57,22 @@ class RedisRoute(Route):
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
+        """Return the route from the platform's description; None if that has no Redis."""
         if not (service := spec.services.get(cls.name)):
             return None
         sentinel = spec.services.get("sentinel", Service())
-        passwords = (service.files["password"], sentinel.files.get("password", ""))
-        users = (service.value("username"), sentinel.value("username"))
-        entrance, managed = (service.address, service.port), service.has(ENDPOINT)
-        db = int(service.value("db", "0"))
-        return cls(*passwords, *entrance, sentinel.value("master"), spec.confirmed, *users, managed, db)
+        return cls(
+            password_file=service.files["password"],
+            sentinel_password_file=sentinel.files.get("password", ""),
+            edge_address=service.address,
+            edge_port=service.port,
+            master=sentinel.value("master"),
+            wait=spec.confirmed,
+            username=service.value("username"),
+            sentinel_username=sentinel.value("username"),
+            managed=service.has(ENDPOINT),
+            db=int(service.value("db", "0")),
+        )
 
 
 CommandList = tuple[tuple[str, ...], ...]
@@ -90,7 +103,7 @@ class CommandLink(Link):
                 _context("" if self._connection is connection else instance.address, secured)
 
     async def reply(self) -> list[Any]:
-        """RedisError or OSError when there is no answer."""
+        """Send the commands and return their replies; RedisError or OSError when there is no answer."""
         if isinstance(self._link, _ToEndpoint) and self._link.has_moved():
             await self.close()
         if self._link is None:
@@ -177,7 +190,7 @@ _making_context = threading.Lock()
 
 
 def _context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
-    """Return a shared context. redis-py would load the machine's CAs for each connection, within its timeout."""
+    """Return a shared TLS context. redis-py would load the machine's CAs for each connection, within its timeout."""
     files = filter(None, map(secured.get, ("ssl_ca_certs", "ssl_certfile")))
     with _making_context:
         return _new_context(name, tuple(Path(file).stat().st_mtime_ns for file in files), **secured)

@@ -1,4 +1,9 @@
-"""Reads what the conformance rules of Redis and Sentinel judge. No key is touched."""
+"""Reads from Redis and its Sentinels what their conformance rules judge. No key is touched.
+
+`read_state` fetches a server's `State`, and `read_views` a Sentinel's `View` of each master. The account may lack the
+right for a command. That matters only when a rule needs its reply: it then gets `NotChecked`, with the ACL command that
+would help.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +33,7 @@ COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
 _VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
 """How a Sentinel asks a peer whether the master is down, and for its vote."""
 _NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
+"""The names of the commands that a failover needs."""
 _RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
 """All that the rules ask. CONFIG GET shows passwords."""
 DEFAULTS = {
@@ -140,7 +146,7 @@ class State:
         return ["+" + "|".join(words[: 2 if words[0] in ("config", "client") else 1]) for words in refused]
 
 
-def listed(component: Server) -> str:
+def server_names(component: Server) -> str:
     """Return the names of a component's servers, so that a command says where it belongs."""
     return ", ".join(one.name for one in component.instances())
 
@@ -154,31 +160,32 @@ def _refusal(command: str, error: redis.ResponseError, user: str, where: str) ->
     return NotChecked(f"the server does not offer {command}", "try a real fault on a test installation")
 
 
-def state(servers: Redis, server: Instance) -> State:
+def read_state(servers: Redis, server: Instance) -> State:
     """Return a server's state. It speaks the older protocol, because some providers have no HELLO."""
-    user, found = servers.service.value("username"), State({})
+    user, state = servers.service.value("username"), State({})
 
     def ask(questions: dict[str, tuple[str, ...]]) -> None:
         for key, words in questions.items():
             try:
-                found.replies[key] = link.execute_command(*words)
+                state.replies[key] = link.execute_command(*words)
             except redis.ResponseError as error:
-                found.replies[key] = _refusal(words[0], error, user, listed(servers))
+                state.replies[key] = _refusal(words[0], error, user, server_names(servers))
 
     with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
+        # A refused command is stored as its error, which a rule gets only if it needs that reply.
         first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
         ask({words[0]: words for words in first} | {"calls": ("INFO", "commandstats")})
         with suppress(NotChecked, TypeError, ValueError):  # a provider's proxy may answer anything
-            ask({"COMMAND LIST": ("COMMAND LIST",)} if found.hidden(_NAMES) else {})
+            ask({"COMMAND LIST": ("COMMAND LIST",)} if state.hidden(_NAMES) else {})
         with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
-            if found.info.get("replica_announced") == 0 or found.restricted:
+            if state.info.get("replica_announced") == 0 or state.restricted:
                 ask({"CLIENT LIST": ("CLIENT LIST",)})
-            tried = [(name, each) for name in found.restricted for each in COPYING]
+            tried = [(name, each) for name in state.restricted for each in COPYING]
             with suppress(NotChecked):
-                watchers = [name for name in found.restricted if name in found.sentinel_users]
+                watchers = [name for name in state.restricted if name in state.sentinel_users]
                 tried += [(name, each) for name in watchers for each in (*PROMOTION, ABORT)]
             ask({f"{name} {each}": ("ACL DRYRUN", name, *each.split()) for name, each in tried})  # it runs nothing
-    return found
+    return state
 
 
 def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
@@ -186,20 +193,21 @@ def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] 
     pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
     try:
         lines = _lines(servers, server, file, pattern)
-        found = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
+        saved = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
     except (PlatformError, ValueError):
         return None
-    return None if "include" in found else DEFAULTS | found
+    return None if "include" in saved else DEFAULTS | saved
 
 
 def _lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
+    """Return the words of each line of a file on a server that begins with a pattern."""
     words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", f"^[[:space:]]*({beginning})", file]
     return [shlex.split(line) for line in servers.target.output_of(server, words, 2).splitlines()]
 
 
 @dataclass(frozen=True)
 class Renamings:
-    """Reads the names under which a Sentinel sends commands, which only its file shows; None if that is unreadable."""
+    """A reader for a Sentinel's `rename-command` lines, which only its file shows; None if that is unreadable."""
 
     file: str
     master: str
@@ -213,7 +221,7 @@ class Renamings:
 
 @dataclass(frozen=True, repr=False)
 class Meaning:
-    """Reads which command a server runs under a name, which may be a secret; empty if it knows none."""
+    """A reader for the command that a server runs under a name, which may be a secret; empty if it knows none."""
 
     name: str
 
@@ -231,13 +239,14 @@ class View:
     replicas: list[Fields] = field(default_factory=list)
     peers: list[Fields] = field(default_factory=list)
     no_quorum: str = ""
+    """Its reply to SENTINEL CKQUORUM, if it could not start a failover."""
     own: Fields = field(default_factory=dict)
     """Its own INFO."""
     deaf_to: tuple[str, ...] | NotChecked = ()
     """The users of its peers whose requests for votes it refuses, or why that is not known."""
 
 
-def watched(component: Server, server: Instance) -> dict[str, View]:
+def read_views(component: Server, server: Instance) -> dict[str, View]:
     """Return a Sentinel's view of each of the platform's masters, by name."""
     sentinels: Sentinel = component.neighbour("sentinel")
     names = [words[-1] for words in sentinels.asks(sentinels.known).commands] or [sentinels.service.value("master")]
@@ -245,7 +254,7 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
     with sentinels.client(server) as link:
         try:
             own = link.info()
-            deaf_to = _deaf_to(link, own, sentinels.service.value("username"), listed(sentinels))
+            deaf_to = _deaf_to(link, own, sentinels.service.value("username"), server_names(sentinels))
             for master in (each for each in sentinel_entries(link, "SENTINEL MASTERS") if each["name"] in names):
                 name = master["name"]
                 replicas, peers = (
@@ -256,13 +265,16 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
             user = shlex.quote(sentinels.service.value("username") or "default")
-            grant = f"on {listed(sentinels)}, run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG`"
+            grant = f"on {server_names(sentinels)}, run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG`"
             raise NotChecked("the account may not read a Sentinel's view", grant) from None
     return views
 
 
 def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple[str, ...] | NotChecked:
-    """PING and CKQUORUM succeed without the right to ask for votes. Sentinels have had users since Redis 6.2."""
+    """Return the users of a Sentinel's peers that may not ask for its vote, or why that is not known.
+
+    PING and CKQUORUM succeed without that right. Sentinels have had users since Redis 6.2.
+    """
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
     try:
@@ -280,7 +292,7 @@ def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple
         return NotChecked("a Sentinel does not say whether its peers may ask for votes", "that needs Redis 7")
 
 
-def behind(servers: Redis, entrance: Instance) -> set[str] | str:
+def behind_service(servers: Redis, entrance: Instance) -> set[str] | str:
     """Return the run ids that a proxy leads to, which may take the servers in turn, or else its error."""
     try:
         asked = [servers.ask(entrance, Commands((("INFO", "server"),))) for _ in servers.instances()]

@@ -1,4 +1,9 @@
-"""Counts the plain writes to Redis and those that WAIT confirmed, which the report shows side by side."""
+"""Counts a round's plain writes to Redis, and those that WAIT confirmed, which the report shows side by side.
+
+Redis replicates asynchronously, so a failover may lose plain writes by design. A write that WAIT has confirmed was on a
+replica, and should survive. The *patient* writers, which have no deadline, send WAIT unless the server is a managed
+service.
+"""
 
 from __future__ import annotations
 

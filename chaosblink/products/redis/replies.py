@@ -1,4 +1,4 @@
-"""Interprets the replies of Redis and Sentinel."""
+"""Parses the replies of Redis and Sentinel that several modules need."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ if TYPE_CHECKING:
 
 
 def as_role_reply(reply: Any) -> Any:
-    """Return the reply to ROLE as it is, and that to INFO in the same form."""
+    """Return a reply to ROLE as it is, and convert one to INFO into the same form.
+
+    That is `[master, offset, replicas]`, or `[slave, master's host, master's port, state of the link, offset]`.
+    """
     if not isinstance(reply, str):
         return reply
     info = info_fields(reply)
@@ -22,6 +25,7 @@ def as_role_reply(reply: Any) -> Any:
 
 
 def info_fields(info: str) -> dict[str, str]:
+    """Return the fields in the text of INFO."""
     return dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
 
 
@@ -32,22 +36,23 @@ def quorum_down_after_ms(views: list[dict[str, Any]]) -> float:
 
 
 def sentinel_entries(sentinel: redis.Redis, *command: str) -> list[dict[str, str]]:
+    """Return the entries that a command such as SENTINEL MASTERS lists."""
     # without redis-py's parser, which drops or renames fields from version to version
     sentinel.response_callbacks.pop(command[0], None)
     answers = sentinel.execute_command(*command)
     return [each if isinstance(each, dict) else dict(zip(each[::2], each[1::2], strict=True)) for each in answers]
 
 
-def disagreement(seen: dict[str, str] | None, masters: list[Instance], others: int) -> str:
+def disagreement(entry: dict[str, str] | None, masters: list[Instance], others: int) -> str:
     """Return what is wrong with one Sentinel's view of one set; empty when nothing is."""
-    if seen is None:
+    if entry is None:
         return "not watched, or no answer"
-    if len(masters) != 1 or not masters[0].is_at(seen["ip"]):
-        return f"sees {seen['ip']} as master instead of {[master.address for master in masters]}"
-    if seen["flags"] != "master":
-        return f"flags the master as {seen['flags']}"
-    if int(seen["num-other-sentinels"]) != others:
-        return f"knows {seen['num-other-sentinels']} other Sentinels of {others}"
-    if seen.get("without-data"):
-        return f"{seen['without-data']} has yet to copy its master's data and cannot take over"
+    if len(masters) != 1 or not masters[0].is_at(entry["ip"]):
+        return f"sees {entry['ip']} as master instead of {[master.address for master in masters]}"
+    if entry["flags"] != "master":
+        return f"flags the master as {entry['flags']}"
+    if int(entry["num-other-sentinels"]) != others:
+        return f"knows {entry['num-other-sentinels']} other Sentinels of {others}"
+    if entry.get("without-data"):
+        return f"{entry['without-data']} has yet to copy its master's data and cannot take over"
     return ""

@@ -1,4 +1,9 @@
-"""The conformance rules of Redis and Sentinel (docs/reference/rules.md)."""
+"""Redis's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
+
+A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name. A server's `State` is its
+replies to INFO, CONFIG GET and ACL LIST. `fixes` words the commands that repair a finding.
+"""
 
 from __future__ import annotations
 
@@ -22,20 +27,28 @@ from chaosblink.components.rules import (
     rule,
 )
 from chaosblink.products.redis import fixes, sentinel_rules, successor_rules, understood
-from chaosblink.products.redis.failover import admits, copier
+from chaosblink.products.redis.failover import admits, replication_user
 from chaosblink.products.redis.fixes import LIMITS, MAX_LAG, MIN_REPLICAS, SAVES
-from chaosblink.products.redis.readings import COPYING, DEFAULTS, State, certificate, saved_settings, state
+from chaosblink.products.redis.readings import COPYING, DEFAULTS, State, certificate, read_state, saved_settings
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _PROVIDERS = "the provider decides how a master is stopped and replaced"
+"""Why a managed service is not checked."""
 _LONGEST_LAG_S = 60
 """A master that takes writes for longer without a replica's answer counts as one that never stops."""
 
-quorum, placement, timeout = sentinel_rules.quorum, sentinel_rules.placement, sentinel_rules.timeout
-candidate, _promotion = successor_rules.candidate, successor_rules.promotion
-_redirection = successor_rules.redirection
-spare_replica, _room, _service = successor_rules.spare_replica, successor_rules.room, successor_rules.service
-_servers_understood, _sentinels_understood = understood.of_servers, understood.of_sentinels
+# The engine applies every rule among this module's variables, in this order. These are defined elsewhere.
+quorum = sentinel_rules.quorum
+placement = sentinel_rules.placement
+timeout = sentinel_rules.timeout
+candidate = successor_rules.candidate
+promotion = successor_rules.promotion
+redirection = successor_rules.redirection
+spare_replica = successor_rules.spare_replica
+room = successor_rules.room
+service = successor_rules.service
+servers_understood = understood.of_servers
+sentinels_understood = understood.of_sentinels
 _certificate = certificate_rule(
     "redis", _KILL, certificate, "on that server, run `CONFIG SET tls-cert-file FILE` with its present path"
 )
@@ -57,7 +70,7 @@ def lone_master(servers: Servers) -> Found:
         raise NotApplicable
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    states = servers.each(state)
+    states = servers.each(read_state)
     for name in (MIN_REPLICAS, MAX_LAG):
         if unlimited := [one for one, its in states.items() if its.settings[name] == "0"]:
             yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.to_need_a_replica(servers, states))
@@ -83,8 +96,8 @@ def lone_master(servers: Servers) -> Found:
 def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    if forgetful := {one: its for one, its in servers.each(state).items() if not its.info["aof_enabled"]}:
-        yield Finding(f"appendonly is no on {', '.join(forgetful)}", fixes.to_append(servers, forgetful))
+    if without_aof := {one: its for one, its in servers.each(read_state).items() if not its.info["aof_enabled"]}:
+        yield Finding(f"appendonly is no on {', '.join(without_aof)}", fixes.to_append(servers, without_aof))
 
 
 @rule(
@@ -97,22 +110,23 @@ def persistence(servers: Servers) -> Found:
     step=Step.REJOIN,
 )
 def masterauth(servers: Servers) -> Found:
-    states = servers.compared(state)
+    states = servers.compared(read_state)
     for one, its in states.items():
         others = {name: other for name, other in states.items() if name != one}
         if refusing := [name for name, other in others.items() if not admits(other, its)]:
             what = f"wrong for {', '.join(refusing)}" if its.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
             fix = _to_log_in(one, states) if len(refusing) == len(others) and not servers.unlisted else ""
-            yield Finding(f"masterauth of {one} is {what}", fixes.if_nothing_is_wiped(servers, states, fix))
+            yield Finding(f"masterauth of {one} is {what}", fixes.unless_data_is_wiped(servers, states, fix))
     yield from _refused_copies(servers, states)
 
 
 def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
+    """Yield why a server could not replicate from another, although the passwords fit."""
     for why in differences({one: its.settings for one, its in states.items()}, ["tls-replication"]):
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for one, its in states.items():
-        for user in sorted({copier(other) for name, other in states.items() if name != one}):
+        for user in sorted({replication_user(other) for name, other in states.items() if name != one}):
             if hidden := its.hidden(COPYING):
                 fix = f"protect it with an ACL in place of rename-command; {fixes.RESTARTS}"
                 yield Finding(f"{one} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
@@ -121,15 +135,19 @@ def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
                 fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
                 yield Finding(
                     f"the user {user} lacks {' '.join(rights)} on {one}",
-                    fixes.if_nothing_is_wiped(servers, states, fix),
+                    fixes.unless_data_is_wiped(servers, states, fix),
                 )
 
 
 def _to_log_in(one: str, states: dict[str, State]) -> str:
-    """Return how to copy the login of a server that all accept."""
+    """Return how to give a server the `masterauth` of another one that all accept; empty if there is none."""
     for name, model in states.items():
         if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
-            user = [] if copier(model) == copier(states[one]) else [f"masteruser {shlex.quote(copier(model))}"]
+            user = (
+                []
+                if replication_user(model) == replication_user(states[one])
+                else [f"masteruser {shlex.quote(replication_user(model))}"]
+            )
             return f"{fixes.to_set({one: states[one]}, *user, 'masterauth PASSWORD')}, with the masterauth of {name}"
     return ""
 
@@ -146,18 +164,24 @@ def _to_log_in(one: str, states: dict[str, State]) -> str:
 def _saved_settings(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
-    changed = {name: its for name, its in servers.each(state).items() if its.was_changed}
-    files = {name: its.info["config_file"] for name, its in changed.items() if "selector" not in servers.entry}
+    changed = {
+        name: server_state for name, server_state in servers.each(read_state).items() if server_state.was_changed
+    }
+    files = {
+        name: server_state.info["config_file"]
+        for name, server_state in changed.items()
+        if "selector" not in servers.entry
+    }
     asked = [one for one in servers.answers if files.get(one.name)]
     saved = replace(servers, gaps=[]).each(lambda redis, one: saved_settings(redis, one, files[one.name]), asked)
-    for name, its in changed.items():
+    for name, server_state in changed.items():
         if (file := saved.get(name)) is None:
             yield Unexamined(f"whether the changed settings of {name} were saved")
-        elif unsaved := [key for key in DEFAULTS if its.settings.get(key, "") != file[key]]:
+        elif unsaved := [key for key in DEFAULTS if server_state.settings.get(key, "") != file[key]]:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
-            if its.is_rewriting:
+            if server_state.is_rewriting:
                 fix = fixes.UNFINISHED.format(name)
-            kind = Finding if its.info["role"] == "master" and "masterauth" in unsaved else Risk
+            kind = Finding if server_state.info["role"] == "master" and "masterauth" in unsaved else Risk
             yield kind(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
 
@@ -170,14 +194,16 @@ def _saved_settings(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
-    states = servers.compared(state)
-    told = {one: its.info | {"modules": _modules(its)} for one, its in states.items()}
+    states = servers.compared(read_state)
+    infos = {one: its.info | {"modules": _modules(its)} for one, its in states.items()}
     restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {fixes.RESTARTS}")
-    yield from (Finding(str(why), restart) for why in differences(told, ("redis_version", "valkey_version", "modules")))
+    yield from (
+        Finding(str(why), restart) for why in differences(infos, ("redis_version", "valkey_version", "modules"))
+    )
     try:
         settings = {one: its.settings for one, its in states.items()}
     except NotChecked:
-        yield from differences(told, ("maxmemory", "maxmemory_policy"))
+        yield from differences(infos, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
     for name in (*LIMITS, "maxmemory-policy", "notify-keyspace-events"):
@@ -197,7 +223,7 @@ def _modules(server: State) -> str:
     experiment=_KILL,
 )
 def users(servers: Servers) -> Found:
-    states = servers.compared(state)
+    states = servers.compared(read_state)
     known = {one: its.users for one, its in states.items()}
     for user in sorted(set().union(*known.values())):
         leads = [one.name for one in servers.leaders if user in known.get(one.name, ())]
@@ -216,11 +242,11 @@ _IRRELEVANT = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-pay
 
 def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
-    passwords = {one: its.users.get(user, frozenset()) for one, its in states.items()}
-    lacking = [one for one, its in passwords.items() if its < passwords[master]]
+    passwords = {one: value.users.get(user, frozenset()) for one, value in states.items()}
+    lacking = [one for one, value in passwords.items() if value < passwords[master]]
     if any({*states[one].acl.get(user, ())} - {*states[master].acl[user]} for one in lacking):
         return ""
-    if not lacking or any("nopass" in its for its in passwords.values()):
+    if not lacking or any("nopass" in value for value in passwords.values()):
         return ""
     if disabled := [one for one in lacking if states[one].has_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"
@@ -241,7 +267,7 @@ def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     experiment="redis-all-kill",
 )
 def saving(servers: Servers) -> Found:
-    for one, its in servers.each(state).items():
+    for one, its in servers.each(read_state).items():
         if not its.info.keys() & SAVES:
             raise NotChecked("INFO does not tell whether saving works")
         yield from (f"{name} of {one} is {its.info[name]}" for name in SAVES if its.info.get(name, "ok") != "ok")

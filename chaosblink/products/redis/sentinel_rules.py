@@ -26,7 +26,7 @@ from chaosblink.instances import Instance, instance_at
 from chaosblink.platforms.file.place_keys import MACHINES
 from chaosblink.platforms.file.platform_file import seconds
 from chaosblink.products.redis.failover import is_reached
-from chaosblink.products.redis.readings import View, watched
+from chaosblink.products.redis.readings import View, read_views
 from chaosblink.products.redis.replies import quorum_down_after_ms
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
@@ -39,7 +39,7 @@ Views = dict[str, View]
 def views_by_master(servers: Servers) -> Iterator[tuple[str, Views]]:
     """Yield each master's name with the view of each Sentinel that answers."""
     answering = [sentinel for sentinel, answer in servers.answers.items() if answer.role]
-    by_sentinel = servers.each(watched, answering)
+    by_sentinel = servers.each(read_views, answering)
     masters = next(iter(by_sentinel.values()), ())  # every Sentinel is asked about the same masters
     for master in masters:
         yield master, {sentinel: views[master] for sentinel, views in by_sentinel.items()}

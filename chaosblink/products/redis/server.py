@@ -1,4 +1,9 @@
-"""Redis: sets of one master and its replicas, and the Sentinels, each of which names the master of every set."""
+"""Redis and Sentinel as components: how the engine asks for their roles, their health and their limits.
+
+Both classes implement `Server`, whose docstrings explain each method. A *set* is one master with its replicas. A
+platform may have several, which the Sentinels call `set-1`, `set-2` and so on unless the user names the master. An
+application's account is enough. With an administrator's, the checks go deeper.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +64,7 @@ _LASTS_MS = 2 * 3600 * 1000
 """Keys with a longer average time to live are expected to outlast a round."""
 ROLES = {"master": "master", "slave": "replica"}
 REPLICATION = ("INFO", "replication")
-"""It tells what ROLE does. Redis Cloud and Redis Enterprise have no ROLE."""
+"""It tells the same as ROLE, which Redis Cloud and Redis Enterprise lack."""
 
 
 class _RedisOrSentinel(Server):
@@ -78,15 +83,15 @@ class _RedisOrSentinel(Server):
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
         try:
-            with self.client(instance) as asked:
-                info = asked.info("server")
+            with self.client(instance) as client:
+                info = client.info("server")
             return f"Valkey {info['valkey_version']}" if "valkey_version" in info else str(info["redis_version"])
         except (redis.RedisError, KeyError):
             return ""
 
 
 class Redis(_RedisOrSentinel):
-    """Queried with ROLE; if the account is an administrator's, the Sentinels must also agree."""
+    """The masters and replicas of all sets."""
 
     name = "redis"
     title = "Redis"
@@ -131,11 +136,11 @@ class Redis(_RedisOrSentinel):
 
     @classmethod
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:
-        """master or replica, and the master that a replica follows."""
-        said = as_role_reply(reply[0])
-        leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]), int(said[2]))
-        attached = said[0] == "master" or "connected" in said[3:]
-        return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
+        """Return the role, master or replica, and the master that the server follows."""
+        role = as_role_reply(reply[0])  # a replica's is: slave, its master's host and port, the link's state
+        leader = instance.name if role[0] == "master" else known.name_of(cls.name, str(role[1]), int(role[2]))
+        attached = role[0] == "master" or "connected" in role[3:]
+        return Answer(ROLES[role[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
 
     @classmethod
     def position(cls, ask: Ask, _known: Known) -> Position:
@@ -145,7 +150,7 @@ class Redis(_RedisOrSentinel):
         return Position(int(info["master_repl_offset"]), info["master_replid"])
 
     def identified(self, instance: Instance) -> Answer:
-        """Every start of a server has a run id of its own."""
+        """Return a server's role with its run id, which is new at every start."""
         role, text = self.ask(instance, Commands((REPLICATION, ("INFO", "server"))))
         return replace(self.read([role], instance, self.known), identity=info_fields(text).get("run_id", ""))
 
@@ -183,11 +188,11 @@ class Redis(_RedisOrSentinel):
         return self.client_at(server.address, server.port)
 
     def bound(self) -> Bound:
-        """Sentinels notice and fail over; with min-replicas-to-write, writes wait until the old master is a replica.
+        """Return the longest outage after a master is killed, from the Sentinels' live settings.
 
-        down-after and failover-timeout are the Sentinels' live settings. A master is down once a quorum says so. The
-        formula assumes one election. A split vote would add twice the failover timeout (listed in the inputs), but
-        the Sentinels beyond the quorum wait longer and break the tie.
+        A master is down once a quorum says so, and one election follows. With min-replicas-to-write, writes may then
+        wait until the old master is a replica. A split vote would add twice the failover timeout (listed in the
+        inputs), but the Sentinels beyond the quorum wait longer and break the tie.
         """
         if not self.has_administrator:
             return super().bound()
@@ -245,15 +250,15 @@ class Redis(_RedisOrSentinel):
         """Return what a set lacks; empty when it is complete."""
         if not replicas:
             return f"set {master.ordinal + 1}: {master.name} has no replica, so it cannot fail over"
-        [said] = map(as_role_reply, self.reply(master) or [[""]])
-        if (online := len(said[2]) if said[0] == "master" else 0) != len(replicas):
+        [role] = map(as_role_reply, self.reply(master) or [[""]])
+        if (online := len(role[2]) if role[0] == "master" else 0) != len(replicas):
             return f"set {master.ordinal + 1}: {online} of {len(replicas)} replicas are online at {master.name}"
         return ""
 
     def _min_replicas(self, instance: Instance) -> int:
         try:
-            with self.client(instance) as asked:
-                answer: Any = asked.config_get("min-replicas-to-write")
+            with self.client(instance) as client:
+                answer: Any = client.config_get("min-replicas-to-write")
                 return int(answer["min-replicas-to-write"])
         except (redis.RedisError, KeyError) as error:
             raise PlatformError(f"{instance.name} did not report its settings: {type(error).__name__}") from None
@@ -288,7 +293,7 @@ INFO_MS = 1000.0
 
 
 class Sentinel(_RedisOrSentinel):
-    """Queried for the master of each set."""
+    """The Sentinels, each of which is asked for the master of every set."""
 
     name = "sentinel"
     title = "Sentinel"
@@ -304,7 +309,7 @@ class Sentinel(_RedisOrSentinel):
 
     @classmethod
     def asks(cls, known: Known) -> Commands:
-        """A question for each set."""
+        """Return the commands that ask for each set's master."""
         sets = sorted({instance.ordinal + 1 for instance in known.instances("redis")})
         named = known.services.get(cls.name, Service()).value("master")
         return Commands(tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", named or f"set-{n}") for n in sets), needs=())
@@ -332,8 +337,8 @@ class Sentinel(_RedisOrSentinel):
         """Ask whether enough Sentinels are left for a failover."""
         from chaosblink.products.redis.check import no_quorum  # imports the client library
 
-        with self.client(instance) as asked:
-            return [said for *_, master in self.asks(self.known).commands if (said := no_quorum(asked, master))]
+        with self.client(instance) as client:
+            return [refusal for *_, master in self.asks(self.known).commands if (refusal := no_quorum(client, master))]
 
     def agreement(self, real: dict[int, list[Instance]]) -> Findings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
@@ -362,11 +367,11 @@ class Sentinel(_RedisOrSentinel):
         `without-data` lists the addresses of replicas that cannot be promoted until they have copied their master.
         """
         try:
-            with self.client(instance) as asked:
-                watched, named = sentinel_entries(asked, "SENTINEL MASTERS"), self.service.value("master")
+            with self.client(instance) as client:
+                watched, named = sentinel_entries(client, "SENTINEL MASTERS"), self.service.value("master")
                 masters = {master["name"]: master for master in watched if named in ("", master["name"])}
                 for name, master in masters.items():
-                    replicas = sentinel_entries(asked, "SENTINEL REPLICAS", name)
+                    replicas = sentinel_entries(client, "SENTINEL REPLICAS", name)
                     master["without-data"] = " ".join(r["ip"] for r in replicas if r.get("slave-priority") == "0")
                 return masters
         except redis.RedisError:

@@ -1,4 +1,7 @@
-"""Sorts the settings of Redis and Sentinel by what they mean for a failover.
+"""Lists the settings of Redis and Sentinel whose effect on a failover we understand.
+
+Our prediction of a failover must not be wrong because of a setting that we have never heard of. So a setting is either
+*judged* by a conformance rule, or *harmless*, or else a *doubt* that makes the verdict inconclusive.
 
 The lists follow config.c and sentinel.c, and the replies of Redis 6.2, 7.0 and 8.8 and of Valkey 9.1.
 """
@@ -88,6 +91,7 @@ _USUAL = {
     "propagation-error-behavior": ("ignore", "a replica may exit on a command that fails"),
     "cluster-enabled": ("no", "Redis Cluster refuses the Sentinels' commands"),
 }
+"""Settings that are harmless only at one value, each with that value and the effect of another."""
 _LONGEST_DELAY_S = 30
 """The longest `repl-diskless-sync-delay` that is harmless. A new master may take no write until it has a replica."""
 _SHORTEST_TIMEOUT_S = 5
@@ -104,11 +108,12 @@ def is_off(value: object) -> bool:
 def doubts(server: State) -> dict[str, str]:
     """Return each setting that is neither judged nor harmless at its value, with its effect if that is known."""
     settings = {re.sub("^primary", "master", key).replace("slave", "replica"): x for key, x in server.settings.items()}
-    found = {name: _doubt(name, value, server) for name, value in settings.items()}
-    return {name: why for name, why in found.items() if why is not None}
+    effects = {name: _doubt(name, value, server) for name, value in settings.items()}
+    return {name: why for name, why in effects.items() if why is not None}
 
 
 def _doubt(name: str, value: str, server: State) -> str | None:
+    """Return None if a setting is understood. Otherwise return its possible effect, which is empty if not known."""
     if name in _USUAL:
         usual, why = _USUAL[name]
         is_harmless = value == usual

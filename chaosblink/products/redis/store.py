@@ -1,4 +1,12 @@
-"""One Redis master with its replicas as a store, watched by Sentinels: ids are the elements of lists."""
+"""Redis as a store: the part that lets a run prove that no acknowledged write was lost.
+
+During a fault, each of our writers appends unique ids to a list of its own. A *path* is one writer, and a *patient* one
+waits for any answer instead of timing out. Afterwards, the engine takes the master's `position`, lets each replica
+`wait` for it, and compares each server's `ids` with the acknowledged ones. The base class `Store` explains the other
+methods.
+
+The end of the file has the *stock clients*, which use redis-py with its defaults, as an application does.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +36,7 @@ from chaosblink.waiting import until
 
 
 class Redis(Store):
-    """The lists of one set, one for each path."""
+    """One master with its replicas. It makes the writers, and reads their lists back."""
 
     server = Servers
     scratch = "the keys chaos:{run}:*"
@@ -55,10 +63,10 @@ class Redis(Store):
             return [f"{self.name}/{THROUGH_EDGE}", *confirmed]
         if not self._can_wait():
             return confirmed or [f"{self.name}/{PLAIN}"]
-        found = [f"{self.name}/{DIRECT}"]
-        if self._has_entrance and (self._is_administrator or self._route.is_proxied):
-            found.insert(0, f"{EDGE_REDIS}/{THROUGH_EDGE}")
-        return found + confirmed
+        paths = [f"{self.name}/{DIRECT}"]
+        if self._has_proxy and (self._is_administrator or self._route.is_proxied):
+            paths.insert(0, f"{EDGE_REDIS}/{THROUGH_EDGE}")
+        return paths + confirmed
 
     def _can_wait(self) -> bool:
         """Return whether there is a replica, and the account may wait for it."""
@@ -79,9 +87,13 @@ class Redis(Store):
         return sentinel_client(self.spec, int(self.name.rpartition("-")[2]))
 
     def serves(self, path: PathSpec) -> bool:
-        """An application's account may lack LLEN, and redis-py alone needs an address that follows the master."""
+        """Return whether a path can run here.
+
+        The reading path needs LLEN, which an application's account may lack. redis-py without Sentinels needs an
+        address that follows the master.
+        """
         may_overwrite = self.spec.states("redis", "may_overwrite")
-        needs = {"read": self._is_administrator, "redis-py": self._has_entrance and may_overwrite}
+        needs = {"read": self._is_administrator, "redis-py": self._has_proxy and may_overwrite}
         if self._route.managed or self._route.is_proxied:
             needs |= {"redis-py": True, "redis-py+Sentinel": False}
         return needs.get(kind_of(path.path), True)
@@ -91,7 +103,8 @@ class Redis(Store):
         return self.spec.states("redis", "administrator")
 
     @property
-    def _has_entrance(self) -> bool:
+    def _has_proxy(self) -> bool:
+        """Whether there is a proxy that leads to this master."""
         return bool(self._route.edge_address) and self.name == store_of(EDGE_REDIS)
 
     def position(self, leader: Instance) -> int:
@@ -124,7 +137,7 @@ class Redis(Store):
 
     def settings(self, leader: Instance) -> Settings:
         found = {}
-        for watched in map(self._watched, self.spec.of("sentinel")[:1]):
+        for watched in map(self._master_entry, self.spec.of("sentinel")[:1]):
             found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
         found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
         return {"replication": "asynchronous"} | found
@@ -136,16 +149,16 @@ class Redis(Store):
         servers = self.servers
         with self._sentinel(self.spec.of("sentinel")[0]) as link:
             named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
-        found = []
+        aliases = []
         for other in (each for each in named if not any(one.is_at(each["ip"]) for one in servers)):
             with suppress(redis.RedisError):  # Sentinels remember replicas that are long gone
-                there = self._run_id(replace(servers[0], address=other["ip"], port=int(other["port"])))
-                found += [
+                run_id = self._run_id(replace(servers[0], address=other["ip"], port=int(other["port"])))
+                aliases += [
                     replace(one, address=other["ip"], port=int(other["port"]))
                     for one in servers
-                    if self._run_id(one) == there
+                    if self._run_id(one) == run_id
                 ]
-        return found
+        return aliases
 
     def unlisted_leader(self) -> Instance | None:
         if not (leader := self._reached_by_clients()):
@@ -165,7 +178,7 @@ class Redis(Store):
                 return replace(proxy, name=str(link.client_info()["laddr"]))
         for sentinel in self.spec.of("sentinel"):
             with suppress(PlatformError):
-                watched = self._watched(sentinel)
+                watched = self._master_entry(sentinel)
                 place = reached_at(self.servers, watched["ip"], int(watched["port"]))
                 return Instance(authority(*place), "redis", 0, *place, "")
         return None
@@ -179,7 +192,7 @@ class Redis(Store):
                     yield from redis_check.of_provider(info)
                 yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
         for sentinel in self.spec.of("sentinel"):
-            self._watched(sentinel)  # it raises for a wrong account or name
+            self._master_entry(sentinel)  # it raises for a wrong account or name
 
     def watch_policy(self) -> None:
         if self.spec.states("redis", "never_evicts"):
@@ -197,7 +210,7 @@ class Redis(Store):
         written = [op for op in every if store_of(op.path) == self.name]
         return redis_check.evicted(folder, written, set(held))
 
-    def _watched(self, sentinel: Instance) -> redis_check.Fields:
+    def _master_entry(self, sentinel: Instance) -> redis_check.Fields:
         """Return a Sentinel's entry for the master."""
         try:
             with self._sentinel(sentinel) as link:
@@ -218,7 +231,7 @@ class Redis(Store):
         leading = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self.spec.of("sentinel"):
-            watched = self._watched(sentinel)
+            watched = self._master_entry(sentinel)
             address, port = reached_at(self.servers, watched["ip"], int(watched["port"]))
             named = replace(leader, address=address, port=port)
             if self._run_id(named) != leading:
@@ -234,6 +247,7 @@ class Redis(Store):
             self.clean(leader)
 
     def _check_proxy(self, proxy: Instance, leading: str) -> None:
+        """Raise PlatformError unless a proxy always leads to the server with the run id `leading`."""
         where = f"redis.service: {proxy.address}:{proxy.port}"
         try:
             with self._connect(proxy) as link:

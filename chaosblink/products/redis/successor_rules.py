@@ -1,4 +1,9 @@
-"""The rules that name Redis's next master, and follow it until clients write to it."""
+"""The conformance rules that name Redis's next master, and follow it until clients write to it.
+
+A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name. `Failover` repeats the
+Sentinels' choice, and `fixes` words the commands that repair a finding.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +26,9 @@ from chaosblink.components.rules import (
 from chaosblink.discovery.members import is_tied_to
 from chaosblink.instances import authority
 from chaosblink.products.redis import fixes
-from chaosblink.products.redis.failover import Failover, is_reached, place
+from chaosblink.products.redis.failover import Failover, address_of, is_reached
 from chaosblink.products.redis.fixes import MAX_LAG, MIN_REPLICAS
-from chaosblink.products.redis.readings import State, behind, state
+from chaosblink.products.redis.readings import State, behind_service, read_state
 
 _KILL = "redis-master-kill"
 _OWN_USER = "give the Sentinels a user of their own with those rights, as their auth-user"
@@ -40,7 +45,9 @@ _TO_BE_REACHED = "check replica-announce-ip and -port, the Sentinels' auth-pass,
     step=Step.CHOOSE,
 )
 def candidate(servers: Servers) -> Found:
-    replicas = {one.name: servers.read(state, one) for one in servers.followers if not servers.answers[one].trouble}
+    replicas = {
+        one.name: servers.read(read_state, one) for one in servers.followers if not servers.answers[one].trouble
+    }
     if all(its.info.get("slave_priority") == 0 for its in replicas.values()):
         servers.need_all_listed()
         if not replicas:
@@ -50,14 +57,14 @@ def candidate(servers: Servers) -> Found:
         return
     failover = Failover(servers)
     for one, master in failover.astray.items():
-        why = f"{one} watches {place(master)}, which is not {failover.leader}"
+        why = f"{one} watches {address_of(master)}, which is not {failover.leader}"
         fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
         yield (Risk if failover.views else Finding)(why, fix)
     if not failover.views and not failover.astray:
         yield Finding(f"no Sentinel watches {failover.leader}", "correct sentinel.master")
     for one, view in failover.views.items():
         if not failover.choice(view):
-            tried = ", ".join(sorted(place(each) for each in view.replicas if not is_reached(each)))
+            tried = ", ".join(sorted(address_of(each) for each in view.replicas if not is_reached(each)))
             why = f"{one} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
             yield Finding(why, _TO_BE_REACHED)
     names = tuple(failover.candidates)
@@ -67,12 +74,15 @@ def candidate(servers: Servers) -> Found:
 
 
 def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
-    """Return a command only for replicas of this master. An operator may hold one back until it has the data."""
-    history = servers.read(state, servers.leader).info["master_replid"]
-    if not (own := {name: its for name, its in replicas.items() if its.info["master_replid"] == history}):
+    """Return how to raise the replicas' priority, with a command only for those that follow this master.
+
+    An operator may hold a replica back until it has the data.
+    """
+    replication_id = servers.read(read_state, servers.leader).info["master_replid"]
+    if not (own := {name: its for name, its in replicas.items() if its.info["master_replid"] == replication_id}):
         return f"first let a replica follow {servers.leader.name}, then ask again"
     fix = fixes.to_set(own, "replica-priority 100")
-    return fixes.if_calm(servers, f"{fix}; leave out any that must never lead")
+    return fixes.unless_failover_pending(servers, f"{fix}; leave out any that must never lead")
 
 
 @rule(
@@ -86,7 +96,7 @@ def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
 )
 def promotion(servers: Servers) -> Found:
     for name in (failover := Failover(servers)).candidates:
-        yield from _disobedience(servers, name, failover)
+        yield from _refused_commands(servers, name, failover)
 
 
 @rule(
@@ -101,14 +111,15 @@ def promotion(servers: Servers) -> Found:
 def redirection(servers: Servers) -> Found:
     failover = Failover(servers)
     for name in sorted(failover.states.keys() - failover.candidates.keys()):
-        yield from _disobedience(servers, name, failover)
+        yield from _refused_commands(servers, name, failover)
     reached = {name for view in failover.views.values() for name in failover.reached(view)}
     for name in sorted(failover.states.keys() - reached - {failover.leader}) if reached else ():
         if not failover.is_chained(name):
             yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
 
 
-def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
+def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
+    """Yield why a server would refuse the commands with which the Sentinels promote or redirect it."""
     server = failover.states[name]
     try:
         misnamed = failover.misnamed(name)
@@ -125,7 +136,7 @@ def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
     else:
         for user, rights in failover.refusals(server).items():
             grant = f"if only they use it, {fixes.to_grant(name, server, user, rights)}"
-            fix = "" if user == "default" else fixes.if_calm(servers, grant)
+            fix = "" if user == "default" else fixes.unless_failover_pending(servers, grant)
             yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
 
 
@@ -140,19 +151,21 @@ def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
 )
 def spare_replica(servers: Servers) -> Found:
     if len(servers.answers) < 2:
-        servers.compared(state)  # it raises the reason
-    states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
-    most = len(servers.followers) + servers.unlisted - 1
-    greedy = {name: its for name, its in states.items() if _replicas_needed(its) > most}
-    lower = ""
-    if most > 0 and greedy:  # the present value may be all that stops a master which is cut off
-        lower = fixes.if_calm(servers, f"add a replica, or {fixes.to_set(greedy, f'{MIN_REPLICAS} {most}')}")
-    yield from (Risk(_too_few(its, most), lower) for its in greedy.values())
+        servers.compared(read_state)  # it raises the reason
+    states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
+    remaining = len(servers.followers) + servers.unlisted - 1
+    demanding = {name: its for name, its in states.items() if _replicas_needed(its) > remaining}
+    fix = ""
+    if remaining > 0 and demanding:  # the present value may be all that stops a master which is cut off
+        fix = fixes.unless_failover_pending(
+            servers, f"add a replica, or {fixes.to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
+        )
+    yield from (Risk(_too_few(its, remaining), fix) for its in demanding.values())
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)
         for name, its in failover.candidates.items():
             if _replicas_needed(its) and _replicas_needed(its) > (left := failover.replicas_of(name)):
-                yield Finding(_too_few(its, left), lower if left == most else "")
+                yield Finding(_too_few(its, left), fix if left == remaining else "")
 
 
 def _replicas_needed(server: State) -> int:
@@ -206,9 +219,9 @@ def service(servers: Servers) -> Found:
         yield f"the service is the address of {leader.name} itself"
     else:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} master")
-    doors = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
-    for door, found in servers.each(behind, doors).items():
-        if isinstance(found, str):
-            yield f"the service {door} does not answer ({found})"
-        elif found != {servers.read(state, leader).info["run_id"]}:
-            yield f"the service {door} does not always lead to {leader.name}"
+    proxies = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in entrances]
+    for proxy, reached in servers.each(behind_service, proxies).items():
+        if isinstance(reached, str):
+            yield f"the service {proxy} does not answer ({reached})"
+        elif reached != {servers.read(read_state, leader).info["run_id"]}:
+            yield f"the service {proxy} does not always lead to {leader.name}"

@@ -1,9 +1,15 @@
-"""Asks Redis servers and Sentinels what they are, and which other members they know."""
+"""Asks Redis servers and Sentinels about themselves, for the commands that write and check a platform file.
+
+`chaosblink describe` calls `ask` with a `Door`, which is a container's port and the passwords in its environment, and
+gets the server's report as a `Told`. `chaosblink check` calls `unsupported`, `replicas` and `sentinels`; the last two
+return as `Members` where the cluster differs from the file.
+"""
 
 from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
+from math import ceil
 from typing import Any
 
 import redis
@@ -39,8 +45,8 @@ def _ask_server(link: redis.Redis) -> Told:
     info = link.info()
     if info.get("redis_mode", info.get("server_mode")) == "sentinel":
         masters: Any = link.sentinel_masters()
-        watched = {
-            name: (str(each["runid"]), -(-int(each["down-after-milliseconds"]) // 1000))
+        watched = {  # each master's run id and timeout in seconds, for `watching`
+            name: (str(each["runid"]), ceil(int(each["down-after-milliseconds"]) / 1000))
             for name, each in masters.items()
         }
         return Told("sentinel", facts=watched)
@@ -106,15 +112,15 @@ def sentinels(servers: RunningServers) -> Members:
                 knows = f"{instance.name} knows {len(others)} other Sentinels, but the file names {len(instances) - 1}"
                 return Members(problems=[f"{knows}; they must watch one master and reach each other"], may_pass=True)
             if surplus := len(others) + 1 - len(instances):
-                named = [each for each in others if not any(_is(one, each) for one in instances)]
+                named = [each for each in others if not any(_is_entry_of(one, each) for one in instances)]
                 return Members([authority(each["ip"], each["port"]) for each in named or others][:surplus])
     return Members()
 
 
-def _is(instance: Any, entry: dict[str, Any]) -> bool:
+def _is_entry_of(instance: Any, entry: dict[str, Any]) -> bool:
     return bool(instance.is_at(entry["ip"])) and entry["port"] in (instance.port, instance.own_port)
 
 
 def _is_alive(entry: dict[str, Any]) -> bool:
-    """Sentinels remember members that are long gone."""
+    """Return whether a Sentinel's entry is a live member. Sentinels remember members that are long gone."""
     return bool(entry["runid"]) and not {"s_down", "disconnected"} & {*str(entry["flags"]).split(",")}

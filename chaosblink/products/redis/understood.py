@@ -1,4 +1,9 @@
-"""The rules that name each setting and state of Redis and Sentinel whose effect on a failover is not known."""
+"""The conformance rules that name each setting and state of Redis and Sentinel whose effect on a failover is unknown.
+
+The other rules predict a failover only from what they know. These two yield `NotUnderstood` for anything unusual, which
+makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. A Sentinel's `View` is
+its entries for one master, the replicas and its peers.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ from chaosblink.instances import Instance
 from chaosblink.platforms.file.place_keys import CONTAINERS
 from chaosblink.products.redis import settings
 from chaosblink.products.redis.check import Fields
-from chaosblink.products.redis.readings import State, View, state
+from chaosblink.products.redis.readings import State, View, read_state
 from chaosblink.products.redis.sentinel_rules import Views, views_by_master
 from chaosblink.products.redis.server import Sentinel
 
@@ -40,6 +45,7 @@ _SHORTEST_MS = {
     "down-after-milliseconds": (1000, "one late reply may start another failover"),
     "failover-timeout": (2000, "a failover may be aborted before the promotion is seen"),
 }
+"""A master's timeouts, each with its least harmless value and the effect of a lower one."""
 _BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a Sentinel or a replica"
 
 
@@ -47,7 +53,7 @@ _BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a 
 def of_servers(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
-    states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
+    states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
     for one, its in states.items():
         yield from _states_of(one, its.info)
     for one, its in states.items():
@@ -60,6 +66,7 @@ def of_servers(servers: Servers) -> Found:
 
 
 def _states_of(one: str, info: Fields) -> Found:
+    """Yield the unusual states and the unknown modules in a server's INFO."""
     for name, (usual, why) in _STATES.items():
         if info.get(name, usual) != usual:
             yield NotUnderstood(name, one, why)
@@ -69,6 +76,7 @@ def _states_of(one: str, info: Fields) -> Found:
 
 
 def _without_room(leader: State, states: dict[str, State]) -> Found:
+    """Yield each replica that could not take the master's clients besides its own."""
     for one, its in states.items():
         clients = its.info["connected_clients"] + leader.info["connected_clients"]
         if its is not leader and clients > int(its.settings["maxclients"]):
@@ -95,23 +103,24 @@ def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
 
 @rule("sentinel-understood", TAKEOVER, "Every setting and state of Sentinel is understood", step=Step.PROMOTE, **_TEXTS)
 def of_sentinels(servers: Servers) -> Found:
-    read = servers.each(_own_settings, [one for one, answer in servers.answers.items() if answer.role])
-    if hidden := [one for one, its in read.items() if its is None]:
+    read = servers.each(_own_settings, [name for name, answer in servers.answers.items() if answer.role])
+    if hidden := [name for name, values in read.items() if values is None]:
         yield Unexamined(f"resolve-hostnames and the timers of {', '.join(hidden)}, which the account may not read")
-    own = {one: its for one, its in read.items() if its}
-    for one, its in own.items():
-        rest = {key: value for key, value in its.items() if not settings.SENTINELS_OWN.fullmatch(key)}
+    own = {name: values for name, values in read.items() if values}
+    for name, values in own.items():
+        rest = {key: value for key, value in values.items() if not settings.SENTINELS_OWN.fullmatch(key)}
         changed = {key: value for key, value in rest.items() if key in settings.TIMERS or not settings.is_off(value)}
-        yield from not_understood({one: changed}, (), settings.TIMERS)
+        yield from not_understood({name: changed}, (), settings.TIMERS)
     for _, every in views_by_master(servers):
-        views = {one: view for one, view in every.items() if view.master}
-        for one, view in views.items():
-            yield from (each._replace(server=one) for each in _of_view(view, len(views)))
+        views = {name: view for name, view in every.items() if view.master}
+        for name, view in views.items():
+            yield from (each._replace(server=name) for each in _of_view(view, len(views)))
         yield from _between(views)
         yield from _names(servers, views, own)
 
 
 def _of_view(view: View, watching: int) -> list[NotUnderstood]:
+    """Return what is unusual in one Sentinel's view of a master that so many Sentinels are `watching`."""
     master = view.master
     rest = (name for name, value in master.items() if not settings.is_off(value))
     found = [NotUnderstood(name) for name in rest if not settings.MASTERS_FIELDS.fullmatch(name)]
@@ -128,6 +137,7 @@ def _of_view(view: View, watching: int) -> list[NotUnderstood]:
 
 
 def _between(views: Views) -> Found:
+    """Yield the differences between the Sentinels' views of one master."""
     if len({view.master["config-epoch"] for view in views.values()}) > 1:
         yield NotUnderstood("config-epoch", why="it differs, so the Sentinels' greetings may not arrive")
     scripts = [view.master.get("client-reconfig-script") for view in views.values()]

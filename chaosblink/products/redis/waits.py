@@ -1,4 +1,4 @@
-"""Says how long the Sentinels wait in a failover."""
+"""Computes how long the Sentinels wait in a failover, so that the report can explain an outage and name its setting."""
 
 from __future__ import annotations
 

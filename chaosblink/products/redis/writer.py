@@ -1,4 +1,10 @@
-"""Appends to lists on the master of a Redis set, and reads their length from any of its servers."""
+"""Our own clients for Redis. During a fault, they append unique ids to lists on the master, as a Jepsen client would.
+
+A *path* is one way of writing, and has its own list. It finds the master by asking the Sentinels, or goes through a
+proxy, which the code calls the *edge*. The engine calls `operate` for each attempt. After an error, `verdict` decides
+between `fail`, if nothing can have been written, and `unknown`. Timed paths give up after a deadline, and measure the
+outage. *Patient* paths wait for any answer, and so catch a write that a frozen old master acknowledges late.
+"""
 
 from __future__ import annotations
 
@@ -109,6 +115,7 @@ class MasterOfSet:
         self._last = [*(name for name in self._last if name != sentinel.name), sentinel.name]
 
     def _turn(self, sentinel: Instance) -> int:
+        """Return a Sentinel's rank in the order of asking."""
         return self._last.index(sentinel.name) if sentinel.name in self._last else -1
 
 
@@ -118,7 +125,7 @@ def key(run: str, path: str) -> str:
 
 
 class RedisPath(Path):
-    """`redis-<set>/persistent`, `redis-<set>/fresh` (by the Sentinels or a `service`), `redis-master/...` (edge)."""
+    """The timed paths: over kept connections (`persistent`), or with a new one for each write (`fresh`)."""
 
     op = "rpush"
 
@@ -142,7 +149,7 @@ class RedisPath(Path):
     async def operate(self, attempt: Attempt) -> None:
         """Append the attempt's id and record the server's address."""
         link = await (self._connect() if self._fresh else self._take())
-        sound = False
+        is_reusable = False
         try:
             attempt.server = self._server(link)
             attempt.sent = True
@@ -150,11 +157,11 @@ class RedisPath(Path):
             if self._wait:
                 attempt.step = "WAIT"
                 await command(link, "WAIT", "1", "0")
-            sound = True
+            is_reusable = True
         finally:
-            if not sound:
+            if not is_reusable:
                 self._doubt(link.host)
-            await self._release(link, sound)
+            await self._release(link, is_reusable)
 
     async def close(self) -> None:
         """Close idle connections and those to the Sentinels."""
@@ -186,6 +193,7 @@ class RedisPath(Path):
             self._master.doubt(next((one.address for one in self._spec.of("redis") if one.name == name), host))
 
     def _server(self, link: Connection) -> str:
+        """Return the name of the server at the other end of a connection; empty if a proxy hides it."""
         return (
             self._spec.name_of("redis", link.host, int(link.port)) if self._master else self._behind_edge.get(link, "")
         )
@@ -225,8 +233,8 @@ class RedisPath(Path):
             raise
         return link
 
-    async def _release(self, link: Connection, sound: bool) -> None:
-        if sound and not self._fresh:
+    async def _release(self, link: Connection, is_reusable: bool) -> None:
+        if is_reusable and not self._fresh:
             self._idle_since[link] = time.monotonic()
             self._kept.give(link)
             return
@@ -236,6 +244,7 @@ class RedisPath(Path):
 
 
 def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
+    """Return how a path asks the Sentinels for its master; None if it writes through a proxy or an endpoint."""
     store = path.partition("/")[0]
     if store == "redis-master" or route.managed or (route.is_proxied and kind_of(path) != DIRECT):
         return None

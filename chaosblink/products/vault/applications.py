@@ -1,4 +1,8 @@
-"""Writes to Vault through hvac with its own defaults and the user's timeout."""
+"""Writes to Vault through hvac, to show what a fault does to an ordinary application.
+
+This *stock client* keeps its library's defaults, apart from the user's timeout. A `Write` stores one secret under a new
+id, and returns that id. After the fault, every such id must still be there.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ _HVAC_TIMEOUT_S = 30
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through hvac. It knows only one host, so an application with a list has a client for each."""
-    search = Search([_client(spec, way) for way in VaultRoute.of(spec).ways()])
+    search = Search([_client(spec, route) for route in VaultRoute.of(spec).ways()])
 
     def write() -> object:
         chosen = search.order()[0]

@@ -1,14 +1,16 @@
-"""The rules for Vault and OpenBao in manifests, and the values that repair vault-helm and openbao-helm."""
+"""The chart rules for Vault and OpenBao, with repairs for vault-helm and openbao-helm.
+
+They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
+a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
+as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
+values from `_repairs` that would fix a violation.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from contextlib import suppress
-from functools import lru_cache
-from typing import Any
 
-from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at, texts_at
+from chaosblink.conformance.charts.objects import mapping_at, mappings_at, text_at, texts_at
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
@@ -21,115 +23,59 @@ from chaosblink.conformance.charts.rules import (
     Violation,
     chart_rule,
 )
+from chaosblink.products.vault.chart_config import (
+    blocks,
+    blocks_under,
+    config_texts,
+    has_seal,
+    is_on,
+    listeners_of,
+    parse_config,
+    states_that_fail,
+    storage_of,
+    vault_servers,
+)
 from chaosblink.recording.chart_results import FAIL_OVER, START
 
 KILL = "vault-leader-kill"
+"""The experiment that would prove a violation on a real cluster."""
 _STORAGE = re.compile(r'(?m)(^|[{,])[ \t]*"?(storage|backend)"?[ \t]*[":={\w]')
-_REPEATABLE = re.compile(r'(?<![\w"])"?(listener|seal)"?[ \t]+"?(\w+)"?(?=\s*\{)')
+"""Shows that a text is meant to be a server's configuration."""
 _WITHOUT_HA = ("file", "inmem", "s3", "azure", "swift", "cassandra", "mssql", "couchdb")
 _OPT_IN_HA = ("postgresql", "mysql", "dynamodb", "gcs", "etcd", "spanner", "cockroachdb")
 _OWN_NODE = re.compile(r"(\w+://)?(HOST_IP|localhost|127\.0\.0\.1)\b|$")
+"""The address of a Consul agent on the server's own node. That is also the default."""
 _LOOPBACK = re.compile(r"localhost:|127\.|\[::1\]|$")
 """The address of a listener that only its own pod reaches. That is also the default."""
 _HEALTH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
+"""A probe that succeeds for every server that runs."""
 _PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlock"}
-_LONGEST = 100_000
-"""The characters of the longest configuration that is parsed."""
-
-
-@lru_cache(maxsize=64)
-def _parsed(content: str) -> dict[str, Any] | None:
-    """Return a configuration in HCL 1 or JSON; None if it is invalid."""
-    import hcl
-
-    # The library keeps only the last of two blocks with the same type, so each gets a suffix.
-    content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
-    with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
-        return mapping_at(hcl.loads(content))
-    return None
-
-
-def _texts(server: Container) -> list[str]:
-    """Return the files and variables that hold a server's configuration."""
-    found = [content for path, content in server.readable.items() if re.search(r"\.(hcl|json)$", path)]
-    found.append(server.variable("(VAULT|BAO)_LOCAL_CONFIG"))
-    return [one for one in found if one and len(one) < _LONGEST and not re.search(r'(?m)^path "', one)]
-
-
-def _each(data: Any, key: str) -> list[dict[str, Any]]:
-    """Return the blocks under a key. They are a list only if there are several."""
-    return mappings_at(data, key) or ([mapping_at(data, key)] if key in mapping_at(data) else [])
-
-
-def _blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
-    """Return the type and the settings of each block such as `listener "tcp"`."""
-    found = [block for content in _texts(server) for block in _each(_parsed(content), key)]
-    return [(str(kind).partition("#")[0], one) for block in found for kind in block for one in _each(block, kind)]
-
-
-def _storage(server: Container) -> tuple[str, dict[str, Any]]:
-    """Return the storage's type and settings; no type if the manifests do not show it."""
-    if "-dev" in " ".join(server.words).split():
-        return "inmem", {}
-    return (_blocks(server, "storage") or _blocks(server, "backend") or [("", {})])[-1]
-
-
-def _listeners(server: Container) -> list[tuple[str, str]]:
-    """Return the scheme and address of each TCP listener; none if a sidecar or unseen settings may add another."""
-    if server.unseen or any(box.ports for box in server.workload.containers if box is not server):
-        return []
-    found = [one for kind, one in _blocks(server, "listener") if kind == "tcp"]
-    return [("http" if _is_on(one, "tls_disable") else "https", text_at(one, "address")) for one in found]
-
-
-def _is_on(settings: dict[str, Any], key: str) -> bool:
-    return text_at(settings, key).lower() in ("1", "true")
-
-
-def _fails(server: Container, probe: str) -> list[str]:
-    """Return the states of a running server in which a probe fails."""
-    command = " ".join(map(str, list_at(server.spec, probe, "exec", "command")))
-    if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
-        return ["uninitialised", "sealed"]
-    path = text_at(server.spec, probe, "httpGet", "path")
-    cures = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
-    return [state for state, cure in cures.items() if "sys/health" in path and not re.search(f"[?&]{cure}", path)]
-
-
-def _has_seal(server: Container) -> bool:
-    is_written = any(kind != "shamir" and not _is_on(one, "disabled") for kind, one in _blocks(server, "seal"))
-    return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
-
-
-def _readable(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
-    for server in release.of_kind("vault"):
-        is_invalid = any(_parsed(one) is None for one in _texts(server))
-        source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
-        yield server, HOLDS if _storage(server)[0] else Undecided(f"{server} gets its configuration from {source}")
+"""A configuration with only these keys is the chart's default, which a repair may replace as a whole."""
 
 
 def _repairs(pods: Workload) -> dict[str, Values]:
+    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if pods.comes_from("injector-deployment.yaml"):
         return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
     if not (pods.comes_from("server-statefulset.yaml") and pods.labels.get("component") == "server"):
         return {}
-    found: dict[str, Values] = {
+    repairs: dict[str, Values] = {
         "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
         "vault-config": {"server": {"livenessProbe": {"path": _HEALTH, "execCommand": []}}},
         "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
         "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
     }
     server = pods.containers[0]
-    storage, settings = _storage(server)
-    keys = {key for content in _texts(server) for key in _parsed(content) or ["invalid"]}
-    listeners = [one.keys() - {"address", "cluster_address"} for _, one in _blocks(server, "listener")]
+    storage, settings = storage_of(server)
+    keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
+    listeners = [one.keys() - {"address", "cluster_address"} for _, one in blocks(server, "listener")]
     is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
     if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
         raft = {"enabled": True, "config": _raft_config(pods, "openbao" if server.name == "openbao" else "vault")}
-        found["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, pods.replicas), "raft": raft}}}
+        repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, pods.replicas), "raft": raft}}}
     elif storage == "raft":
-        found["three"] = {"server": {"ha": {"replicas": 3}}}
-    return found
+        repairs["three"] = {"server": {"ha": {"replicas": 3}}}
+    return repairs
 
 
 def _raft_config(pods: Workload, home: str) -> str:
@@ -155,9 +101,9 @@ CHART_SUPPORT = ChartSupport(
 )
 def storage(release: ChartRelease) -> ChartFindings:
     has_consul = any("consul" in box.image for pods in release.workloads for box in pods.containers)
-    for server, unknown in _readable(release):
-        yield unknown
-        kind, settings = _storage(server)
+    for server, undecided in vault_servers(release):
+        yield undecided
+        kind, settings = storage_of(server)
         if kind == "consul" and not has_consul and _OWN_NODE.match(text_at(settings, "address")):
             why = f"{server} stores its data in a Consul on its own node, but the release has none"
             lacks = "" if server.keeps() else "; it has no volume claim or `retry_join` for Raft either"
@@ -174,21 +120,21 @@ def storage(release: ChartRelease) -> ChartFindings:
     fix="correct the path, or mount the Secret there",
 )
 def config(release: ChartRelease) -> ChartFindings:
-    for server, unknown in _readable(release):
-        is_invalid = any(_parsed(one) is None and _STORAGE.search(one) for one in _texts(server))
+    for server, undecided in vault_servers(release):
+        is_invalid = any(parse_config(one) is None and _STORAGE.search(one) for one in config_texts(server))
         if is_invalid and "envsubst" not in server.everything:
             yield Violation(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
-        yield unknown
-        pods, listeners = server.workload, _listeners(server)
-        for _, one in () if _is_injected(pods) or pods.init_containers else _blocks(server, "listener"):
-            for key in () if _is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
+        yield undecided
+        pods, listeners = server.workload, listeners_of(server)
+        for _, one in () if _is_injected(pods) or pods.init_containers else blocks(server, "listener"):
+            for key in () if is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
                 if text_at(one, key).startswith("/") and not server.mount_of(text_at(one, key)):
                     yield Violation(f"the {key} of {server} is in none of its volumes")
         if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
             yield Violation(f"{server} listens only on the loopback address", 'set `address = "[::]:8200"`')
         # With a `seal`, a restart unseals the server. In development mode it is never sealed.
-        states = [one for one in _fails(server, "livenessProbe") if one != "sealed" or not _has_seal(server)]
-        if states and not unknown and _storage(server)[0] != "inmem":
+        states = [one for one in states_that_fail(server, "livenessProbe") if one != "sealed" or not has_seal(server)]
+        if states and not undecided and storage_of(server)[0] != "inmem":
             why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
             yield Violation(why, f"probe `{_HEALTH}`", release.repair(pods, "vault-config"))
 
@@ -236,15 +182,16 @@ def injection(release: ChartRelease) -> ChartFindings:
     experiment=KILL,
 )
 def quorum(release: ChartRelease) -> ChartFindings:
-    for server, unknown in _readable(release):
-        yield unknown
-        pods, (kind, settings) = server.workload, (_blocks(server, "ha_storage") or [_storage(server)])[0]
+    for server, undecided in vault_servers(release):
+        yield undecided
+        pods = server.workload
+        kind, settings = (blocks(server, "ha_storage") or [storage_of(server)])[0]
         values = release.repair(pods, "raft") or release.repair(pods, "three")
         if pods.replicas == 1:
             yield Violation(f"{server} has one server", values=values)
         elif kind in _WITHOUT_HA:
             yield Violation(f"the {kind} storage of {server} does not support HA", values=values)
-        elif kind in _OPT_IN_HA and not _is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
+        elif kind in _OPT_IN_HA and not is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
             yield Violation(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
         elif kind == "raft" and pods.replicas == 2:
             yield Violation(f"{server} has two voters, and one is no majority", values=values)
@@ -259,10 +206,10 @@ def quorum(release: ChartRelease) -> ChartFindings:
     experiment=KILL,
 )
 def join(release: ChartRelease) -> ChartFindings:
-    for server, unknown in _readable(release):
-        pods, (kind, settings) = server.workload, _storage(server)
-        if unknown:
-            yield unknown
+    for server, undecided in vault_servers(release):
+        pods, (kind, settings) = server.workload, storage_of(server)
+        if undecided:
+            yield undecided
         elif kind == "raft" and pods.replicas > 1:
             values = release.repair(pods, "raft")
             yield Violation(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
@@ -274,8 +221,8 @@ def join(release: ChartRelease) -> ChartFindings:
 
 def _unjoinable(release: ChartRelease, server: Container) -> str:
     """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
-    pods, settings = server.workload, _storage(server)[1]
-    joins = _each(settings, "retry_join")
+    pods, settings = server.workload, storage_of(server)[1]
+    joins = blocks_under(settings, "retry_join")
     if any("auto_join" in one for one in joins) or text_at(settings, "retry_join"):
         return ""
     urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
@@ -288,9 +235,10 @@ def _unjoinable(release: ChartRelease, server: Container) -> str:
         return f"the `retry_join` of {server} names only one server, which may be down"
     if all(_is_no_peer(release, pods, host) for host in hosts):
         return f"no `retry_join` of {server} names one of its pods, such as {pods.name}-0"
+    # Compare schemes and ports, both in the form "https on port 8200".
     peer = re.escape(f"{pods.name}-") + r"\d+" + re.escape(f".{text_at(pods.object.spec, 'serviceName')}")
     used = {re.sub(rf"://{peer}(\.[\w.-]+)?:", " on port ", url) for url in urls}
-    served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in _listeners(server)}
+    served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in listeners_of(server)}
     if served and not used & served and all(re.fullmatch(r"https? on port \d+", one) for one in used | served):
         return f"the `retry_join` of {server} uses {min(used)}, but its listener has {min(served)}"
     return ""
@@ -303,13 +251,18 @@ def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
     if is_fixed and not server.unseen and not re.search("envsubst|sed .*POD_NAME", server.everything):
         yield Violation(f"all servers of {server} have the same `cluster_addr`", "put the pod's own name into it")
     peers = release.find("Service", server.workload.namespace, text_at(server.workload.object.spec, "serviceName"))
-    if peers and any(f".{peers.name}" in one for one in addresses) and "sealed" in _fails(server, "readinessProbe"):
-        is_published = _is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
+    if (
+        peers
+        and any(f".{peers.name}" in one for one in addresses)
+        and "sealed" in states_that_fail(server, "readinessProbe")
+    ):
+        is_published = is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
         why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
         yield HOLDS if is_published else Violation(why, "set `publishNotReadyAddresses: true` in that Service")
 
 
 def _is_no_peer(release: ChartRelease, pods: Workload, host: str) -> bool:
+    """Return whether a host has the form of a pod's DNS name, but names no pod of this workload."""
     found = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
     return bool(found and (found[1] != pods.name or not release.find("Service", pods.namespace, found[2])))
 
@@ -331,12 +284,12 @@ def _is_as_written(server: Container) -> bool:
 def auto_unseal(release: ChartRelease) -> ChartFindings:
     helpers = [box for pods in release.workloads if pods.object.kind != "Job" for box in pods.containers]
     has_unsealer = any(re.search("operator unseal|sys/unseal|bank-vaults|unsealer", box.everything) for box in helpers)
-    for server, unknown in _readable(release):
-        if _has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
+    for server, undecided in vault_servers(release):
+        if has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
             yield HOLDS
-        elif unknown or server.unseen:
-            yield unknown or Undecided(f"{server.unseen} may hold a seal for {server}")
-        elif _storage(server)[0] != "inmem":
+        elif undecided or server.unseen:
+            yield undecided or Undecided(f"{server.unseen} may hold a seal for {server}")
+        elif storage_of(server)[0] != "inmem":
             yield Violation(f"{server} has no `seal` in use, so it needs Shamir's keys")
 
 
@@ -349,15 +302,15 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
     experiment="vault-all-kill",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server, unknown in _readable(release):
-        kind, settings = _storage(server)
+    for server, undecided in vault_servers(release):
+        kind, settings = storage_of(server)
         if kind == "inmem":
             yield Violation(f"{server} keeps its data in memory", "leave development mode")
         elif kind in ("raft", "file") and not server.keeps(text_at(settings, "path")):
             values = None if server.keeps() else release.repair(server.workload, "vault-persistence")
             yield Violation(f"the {kind} storage of {server} is on no volume claim", values=values)
         elif kind in ("raft", "file", ""):
-            yield unknown
+            yield undecided
 
 
 @chart_rule(
@@ -371,16 +324,16 @@ def persistence(release: ChartRelease) -> ChartFindings:
 def service(release: ChartRelease) -> ChartFindings:
     used = {address.found_in(release) for found in release.addresses.values() for address in found}
     routes = " ".join(str(one.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for one in release.every(kind))
-    for server, unknown in _readable(release):
+    for server, undecided in vault_servers(release):
         for one in (one for one in release.every("Service") if server.workload in release.behind(one)):
             selector = texts_at(one.spec, "selector")
             label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
             if not label:
                 continue
-            yield unknown
-            if not unknown and "kubernetes" not in dict(_blocks(server, "service_registration")):
+            yield undecided
+            if not undecided and "kubernetes" not in dict(blocks(server, "service_registration")):
                 why = f"the {one} selects the label {label}, which {server} sets only with `service_registration`"
-                values = release.repair(server.workload, "raft") if _storage(server)[0] == "raft" else None
+                values = release.repair(server.workload, "raft") if storage_of(server)[0] == "raft" else None
                 yield Violation(why, values=values)
             elif one.spec.get("publishNotReadyAddresses") is True and (one in used or f"'{one.name}'" in routes):
                 why = f"the {one} includes pods that are not ready, so it keeps a dead leader"

@@ -1,4 +1,8 @@
-"""Asks Vault about the engine, the token and the quotas before the first write, and keeps the token alive."""
+"""Checks before a run that the user's Vault and token can take our writes, and renews the token during the run.
+
+An `Obstacle` forbids the run, such as a token that would expire, or a rate quota. A `Concern` is only a warning.
+`demand` says how long the run may last, and how long an outage.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ KEPT_VALID_S = 900
 REQUESTS_A_SECOND = 40
 """About what the writers, the stock client and the observer send to the leader while Vault is under fault."""
 TRIAL_S = 2.0
+"""For how long the quotas are tested."""
 
 
 class Answered(PlatformError):
@@ -78,6 +83,7 @@ def of_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
 
 
 def _of_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> Iterator[Concern]:
+    """Yield an obstacle if renewals cannot keep a token alive for the whole run, and through an outage."""
     too_short = f"and the run may last {demand.run_s:.0f} s; create a token with a longer TTL, or a periodic one"
     if not token["renewable"]:
         yield Obstacle(f"the {token['type']} token expires in {token['ttl']} s and cannot be renewed, {too_short}")

@@ -1,4 +1,8 @@
-"""What a platform file may say about Vault or OpenBao, how `describe` finds it, and what its errors mean."""
+"""What the user sees of Vault and OpenBao: the entry in a platform file, how to find them, and advice on errors.
+
+`VaultEntry` declares the keys of the entry. `SIGNS` lets `chaosblink describe` recognize the servers. `ADVICE` maps
+their errors, and a run's failures, to what the user should change.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +67,7 @@ class VaultEntry(Entry):
 
 
 class VaultSigns(Signs):
-    """Also tells whether the servers use TLS."""
+    """Recognizes Vault, asks its servers, and knows the files that its agent injects into other pods."""
 
     def ask(self, door: Door) -> Told | None:
         return survey.ask(door)
@@ -75,17 +79,19 @@ class VaultSigns(Signs):
         return survey.members(servers)
 
     def uses_tls(self, facts: ContainerFacts) -> bool:
-        """Go by the address that the server's own command line uses."""
+        """Return whether the address for the container's own `vault` command has TLS."""
         return "https:" in facts.plain_values.get("url", "")
 
     def injected_files(self, annotations: Mapping[str, str]) -> list[PurePosixPath]:
-        """Take only those with a template. The others hold a whole secret in Go's notation."""
+        """Return the agent's files that have a template. The others hold a whole secret in Go's notation."""
         agent, template = "vault.hashicorp.com/", "agent-inject-template-"
-        said = {key.removeprefix(agent): value for key, value in annotations.items() if key.startswith(agent)}
-        usual = said.get("secret-volume-path", "/vault/secrets")
+        options = {key.removeprefix(agent): value for key, value in annotations.items() if key.startswith(agent)}
+        usual = options.get("secret-volume-path", "/vault/secrets")
         return [
-            PurePosixPath(said.get(f"secret-volume-path-{name}", usual), said.get(f"agent-inject-file-{name}", name))
-            for name in (key.removeprefix(template) for key in said if key.startswith(template))
+            PurePosixPath(
+                options.get(f"secret-volume-path-{name}", usual), options.get(f"agent-inject-file-{name}", name)
+            )
+            for name in (key.removeprefix(template) for key in options if key.startswith(template))
         ]
 
 
@@ -108,7 +114,7 @@ AUTO_UNSEAL_FIX = (
 
 
 class VaultAdvice(Advice):
-    """Also explains a server that does not return."""
+    """Explains a server that stays sealed after a restart."""
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""

@@ -1,4 +1,9 @@
-"""Finds the members of a Vault or OpenBao cluster from one address, with the variables of their command lines."""
+"""Finds all members of a Vault or OpenBao cluster from one address, for `--from URL`.
+
+The token and the CA come from the variables that the user's own `vault` or `bao` command would read. `prefixes` says
+which: `VAULT_...`, or first `BAO_...`. `clusters`, `members` and `cluster_id` are called by the engine
+(`ProductDiscovery` in discovery/members.py).
+"""
 
 from __future__ import annotations
 
@@ -38,7 +43,7 @@ _TLS = ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")
 
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster of a server, or the one behind a load balancer."""
-    return [first_answer(url, "Vault", partial(_behind, url))]
+    return [first_answer(url, "Vault", partial(_cluster_behind, url))]
 
 
 def cluster_id(servers: Vault, instance: Instance) -> str:
@@ -50,18 +55,21 @@ def members(servers: Vault, answering: list[Instance]) -> list[Member]:
     """Return Raft's voters."""
     token = servers.service.value(ADMIN_TOKEN) or servers.service.value("token")
     known = servers.request(answering[0], RAFT, token)["data"]["config"]["servers"]
-    return [Member(each["node_id"], _place(each["address"])[0]) for each in known if each["voter"]]
+    return [Member(each["node_id"], _host_and_port(each["address"])[0]) for each in known if each["voter"]]
 
 
-def _behind(url: Url, host: str, port: int) -> Cluster:
+def _cluster_behind(url: Url, host: str, port: int) -> Cluster:
     asked = Member("", host, port)
-    product = _product(url, asked)
-    with _client(url, product) as client:
-        return _cluster(client, url, asked, product)
+    prefixes = _variable_prefixes(url, asked)
+    with _client(url, prefixes) as client:
+        return _cluster(client, url, asked, prefixes)
 
 
-def _product(url: Url, asked: Member) -> tuple[str, ...]:
-    """Ask which product a server is, if that matters. Since before its version 2, Vault says if it is `enterprise`."""
+def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
+    """Return the prefixes for a server. It is asked which product it is only if the user has set `BAO_` variables.
+
+    OpenBao began with version 2, and by then Vault's health page always said whether it is `enterprise`.
+    """
     if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS)):
         return _VAULT
 
@@ -75,26 +83,27 @@ def _product(url: Url, asked: Member) -> tuple[str, ...]:
     return told(_VAULT)
 
 
-def _client(url: Url, product: tuple[str, ...]) -> httpx.Client:
-    if url.scheme == "https" and not _setting(product, "CACERT"):
-        for name in (_variable(product, each) for each in ("CACERT_BYTES", "CAPATH") if _setting(product, each)):
-            raise PlatformError(f"{name} is not supported; name a file with the CAs in {product[0]}_CACERT")
-    return web_client(url.scheme, _setting(product, "CACERT"))
+def _client(url: Url, prefixes: tuple[str, ...]) -> httpx.Client:
+    if url.scheme == "https" and not _setting(prefixes, "CACERT"):
+        for name in (_variable(prefixes, each) for each in ("CACERT_BYTES", "CAPATH") if _setting(prefixes, each)):
+            raise PlatformError(f"{name} is not supported; name a file with the CAs in {prefixes[0]}_CACERT")
+    return web_client(url.scheme, _setting(prefixes, "CACERT"))
 
 
-def _get(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...], path: str, token: str = "") -> Any:
-    headers, name = {"X-Vault-Token": token} if token else {}, _setting(product, "TLS_SERVER_NAME") or asked.host
+def _get(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...], path: str, token: str = "") -> Any:
+    headers, name = {"X-Vault-Token": token} if token else {}, _setting(prefixes, "TLS_SERVER_NAME") or asked.host
     page = client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name})
     if token and page.is_redirect:
         raise ConnectionError("it cannot pass a request on to its leader")
     return page.json()
 
 
-def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...]) -> Cluster:
-    get, name = partial(_get, client, url, asked, product), _setting(product, "TLS_SERVER_NAME")
+def _cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str, ...]) -> Cluster:
+    """Ask a server for its cluster, and return that as a platform file's entry."""
+    get, name = partial(_get, client, url, asked, prefixes), _setting(prefixes, "TLS_SERVER_NAME")
     if (seal := get("sys/seal-status"))["sealed"]:  # no token is sent before this shows that it is Vault
         raise ConnectionError("it is sealed")
-    (source, token), leader = _token(product), get("sys/leader")
+    (source, token), leader = _token(prefixes), get("sys/leader")
     found = [asked]
     if leader.get("ha_enabled"):
         status = get(HA_STATUS, token)
@@ -109,7 +118,7 @@ def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, 
     entry: dict[str, Any] = {**machines(found), "service": service, "account": {"token": source}}
     if url.scheme == "https":
         entry |= {TLS: True} | ({"host": name} if name else {})
-        entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting(product, "CACERT")) else {}
+        entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting(prefixes, "CACERT")) else {}
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
 
 
@@ -136,19 +145,27 @@ def _unredacted(status: dict[str, Any]) -> dict[str, Any]:
 
 
 def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any]) -> list[Member]:
-    """Join both lists. If only Raft knows a member, take its two ports to be as far apart as the leader's."""
+    """Return the members with their addresses for clients, from Raft's list and that of `sys/ha-status`.
+
+    Raft has only cluster ports. For a member that only Raft knows, we take its two ports to be as far apart as the
+    leader's.
+    """
     nodes = status.get("data", status).get("nodes") or []
-    live = {_place(each["cluster_address"]): _place(each["api_address"]) for each in nodes if each["api_address"]}
+    live = {
+        _host_and_port(each["cluster_address"]): _host_and_port(each["api_address"])
+        for each in nodes
+        if each["api_address"]
+    }
     if "data" not in raft:
         if not live:
             grant = f'`path "{RAFT if raft else HA_STATUS}" {{ capabilities = ["read"] }}`'
             raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
         raft = {"data": {"config": {"servers": [{"node_id": "", "address": authority(*each)} for each in live]}}}
-    apart = _place(leader["leader_address"])[1] - _place(leader["leader_cluster_address"])[1]
+    port_offset = _host_and_port(leader["leader_address"])[1] - _host_and_port(leader["leader_cluster_address"])[1]
     if len(set(live.values())) < len(live):  # they all announce their load balancer
-        live, apart = {}, -1
-    places = [(each["node_id"], *_place(each["address"])) for each in raft["data"]["config"]["servers"]]
-    return [Member(name, *live.get((host, port), (host, port + apart))) for name, host, port in places]
+        live, port_offset = {}, -1
+    places = [(each["node_id"], *_host_and_port(each["address"])) for each in raft["data"]["config"]["servers"]]
+    return [Member(name, *live.get((host, port), (host, port + port_offset))) for name, host, port in places]
 
 
 def _service(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
@@ -166,23 +183,25 @@ def _service(client: httpx.Client, url: Url, found: list[Member], has_name: bool
     return [authority(*each) for each in url.hosts]
 
 
-def _token(product: tuple[str, ...]) -> tuple[str, str]:
+def _token(prefixes: tuple[str, ...]) -> tuple[str, str]:
     """Return the token's source, and the token."""
-    source = f"env:{_variable(product, 'TOKEN')}" if _setting(product, "TOKEN") else "file:~/.vault-token"
+    source = f"env:{_variable(prefixes, 'TOKEN')}" if _setting(prefixes, "TOKEN") else "file:~/.vault-token"
     with suppress(ValueError):
         if (token := "".join(value_of(source, "").split())).isascii() and token.isprintable():
             return source, token
-    raise PlatformError(f"Vault lists its members only for a token; export {product[0]}_TOKEN, or run `vault login`")
+    raise PlatformError(f"Vault lists its members only for a token; export {prefixes[0]}_TOKEN, or run `vault login`")
 
 
-def _variable(product: tuple[str, ...], name: str) -> str:
-    return next((f"{prefix}_{name}" for prefix in product if f"{prefix}_{name}" in CALLERS), "")
+def _variable(prefixes: tuple[str, ...], name: str) -> str:
+    """Return the name of the first variable with one of these prefixes that is set; empty if none is."""
+    return next((f"{prefix}_{name}" for prefix in prefixes if f"{prefix}_{name}" in CALLERS), "")
 
 
-def _setting(product: tuple[str, ...], name: str) -> str:
-    return CALLERS.get(_variable(product, name), "")
+def _setting(prefixes: tuple[str, ...], name: str) -> str:
+    """Return that variable's value."""
+    return CALLERS.get(_variable(prefixes, name), "")
 
 
-def _place(address: str) -> tuple[str, int]:
+def _host_and_port(address: str) -> tuple[str, int]:
     parts = urlsplit(address if "//" in address else f"//{address}")
     return parts.hostname or "", parts.port or SCHEMES.get(parts.scheme, 0)

@@ -1,4 +1,8 @@
-"""Reads what Vault's conformance rules judge: the seals, Raft's members and the audit devices."""
+"""Reads from Vault what its conformance rules judge: the seals, Raft's members and the audit devices.
+
+Each reader takes the component and one server, and the rules share its result. If the token may not read a path, it
+raises `NotChecked` with the policy that would help.
+"""
 
 from __future__ import annotations
 
@@ -23,12 +27,13 @@ from chaosblink.waiting import Timeout, until
 _RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
 """One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
 _CATCHES_UP_S = 2.0
+"""Seconds for a standby to receive what the leader has applied."""
 _ECHOES_S = 7
 """Seconds within which a standby sends a heartbeat. It is less than the silence after which a member is lost."""
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
+class RaftMember:
     """A follower in Raft's configuration."""
 
     id: str
@@ -42,7 +47,7 @@ class Member:
     """Whether it is lost although heartbeats come from its address. It then votes, but never stands for election."""
 
 
-def seal(vault: Vault, server: Instance) -> Any:
+def read_seal(vault: Vault, server: Instance) -> Any:
     return vault.request(server, "sys/seal-status")
 
 
@@ -50,26 +55,26 @@ def seal(vault: Vault, server: Instance) -> Any:
 class Health:
     """A server's `sys/health`, and the limits of how far its clock is ahead of ours."""
 
-    said: dict[str, Any]
+    page: dict[str, Any]
     least_ahead_s: float
     most_ahead_s: float
 
     @property
     def is_openbao(self) -> bool:
         """OpenBao began with version 2, in which Vault always says whether it is the enterprise edition."""
-        return "enterprise" not in self.said and self.said["version"].startswith(tuple("23456789"))
+        return "enterprise" not in self.page and self.page["version"].startswith(tuple("23456789"))
 
 
-def health(vault: Vault, server: Instance) -> Health:
+def read_health(vault: Vault, server: Instance) -> Health:
     """Return a server's health. Its status code tells the role, so any is accepted."""
     began = time.time()
-    said = json.loads(vault.ask(server, replace(vault.asks(vault.known), path="/v1/sys/health")).body)
-    return Health(said, said["server_time_utc"] - time.time(), said["server_time_utc"] + 1 - began)
+    page = json.loads(vault.ask(server, replace(vault.asks(vault.known), path="/v1/sys/health")).body)
+    return Health(page, page["server_time_utc"] - time.time(), page["server_time_utc"] + 1 - began)
 
 
 @dataclass(frozen=True)
-class Optional:
-    """Reads a path; None if the token may not, and nothing if this version, storage or standby does not offer it."""
+class OptionalPath:
+    """A reader for a path: None if the token may not read it, and empty if the server does not offer it."""
 
     path: str
 
@@ -84,20 +89,22 @@ class Optional:
             return {}
 
 
-def members(vault: Vault, leader: Instance) -> list[Member]:
+def members(vault: Vault, leader: Instance) -> list[RaftMember]:
     """Return Raft's members except the leader."""
-    configured, health, found = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
+    configured, read_health, followers = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
     with suppress(NotChecked, ValueError):  # autopilot may be turned off
-        health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
+        read_health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
     others = [one for one in vault.instances() if one != leader]
     for each in (each for each in configured if not each["leader"]):
         listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *client_address(each))
-        its = health.get(each["node_id"], {})
-        is_lost = bool(its) and not its["healthy"] and not _RECENT.fullmatch(its["last_contact"])
+        status = read_health.get(each["node_id"], {})
+        is_lost = bool(status) and not status["healthy"] and not _RECENT.fullmatch(status["last_contact"])
         name = listed.name if listed and listed != leader else ""
         is_renamed = is_lost and each["address"] in _heard(vault, leader)
-        found.append(Member(each["node_id"], name, each["voter"], its.get("healthy", False), is_lost, is_renamed))
-    return found
+        followers.append(
+            RaftMember(each["node_id"], name, each["voter"], status.get("healthy", False), is_lost, is_renamed)
+        )
+    return followers
 
 
 def _heard(vault: Vault, leader: Instance) -> set[str]:
@@ -111,12 +118,13 @@ def _heard(vault: Vault, leader: Instance) -> set[str]:
 
 
 def applied(vault: Vault, server: Instance) -> int:
+    """Return the index in Raft's log that a server has applied."""
     position = vault.position(partial(vault.ask, server), vault.known)
     return position.offset if position else 0
 
 
 def reaches(index: int, vault: Vault, standby: Instance) -> bool:
-    """Return whether Raft's log arrives. A standby that the leader cannot connect to still sends its heartbeats."""
+    """Return whether a standby gets Raft's log up to an index. Its heartbeats alone do not prove that."""
 
     def has_it() -> bool:
         return bool(vault.request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
@@ -130,10 +138,10 @@ def audit_devices(vault: Vault, leader: Instance) -> Any:
     return _with_token(vault, leader, "sys/audit", '"read", "sudo"')
 
 
-def behind(vault: Vault, entrance: Instance) -> Any:
+def behind_service(vault: Vault, entrance: Instance) -> Any:
     """Return the seal of the server that an address leads to, or else the error as a text."""
     try:
-        return seal(vault, entrance)
+        return read_seal(vault, entrance)
     except (aiohttp.ClientError, ValueError) as error:
         return one_line(error)
 
@@ -144,6 +152,7 @@ def certificate(vault: Vault, server: Instance) -> certificate_rule.Presented | 
 
 
 def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
+    """Return the data at a path; NotChecked names the `capabilities` that the token lacks."""
     has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
     token = vault.admin_token(leader) if has_own else vault.service.value("token")
     try:

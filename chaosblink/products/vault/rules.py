@@ -1,4 +1,11 @@
-"""The conformance rules of Vault and OpenBao (docs/reference/rules.md)."""
+"""The conformance rules of Vault and OpenBao, which predict a failover without causing one (docs/reference/rules.md).
+
+A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name.
+
+The user's platform file lists servers by name, and Raft lists members by id. A `RaftMember` has a `name` only if we
+could match the two.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +37,7 @@ from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood
 from chaosblink.products.vault.api import AUTOPILOT, CONFIGURATION, seal_type
 from chaosblink.products.vault.description import AUTO_UNSEAL_FIX
-from chaosblink.products.vault.readings import Member, seal
+from chaosblink.products.vault.readings import RaftMember, read_seal
 
 _KILL = "vault-leader-kill"
 
@@ -46,11 +53,11 @@ _KILL = "vault-leader-kill"
 )
 def quorum(servers: Servers) -> Found:
     standbys = [one for one in servers.followers if not servers.answers[one].trouble]
-    leader, seals = servers.leader, servers.each(seal, standbys)
+    leader, seals = servers.leader, servers.each(read_seal, standbys)
     if not servers.followers and not servers.unlisted:
         yield f"{leader.name} has no working standby"
         return
-    if (storage := (own := servers.read(seal, leader)).get("storage_type")) != "raft":
+    if (storage := (own := servers.read(read_seal, leader)).get("storage_type")) != "raft":
         why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
         raise NotChecked(why, "try a real fault on a test installation")
     standbys = [one for one in standbys if seals.get(one.name, {}).get("cluster_id") == own.get("cluster_id")]
@@ -65,45 +72,54 @@ def quorum(servers: Servers) -> Found:
         yield from _election(servers, members, {name for name, has_log in current.items() if has_log})
 
 
-def _election(servers: Servers, members: list[Member], working: set[str]) -> Found:
-    """Count the voters that outlive the leader. Raft needs a majority of all voters, dead ones included."""
+def _election(servers: Servers, members: list[RaftMember], working: set[str]) -> Found:
+    """Yield the possible successors, or why the voters that outlive the leader cannot elect one.
+
+    Raft needs a majority of all voters, dead ones included. `working` are the listed standbys that have the leader's
+    log.
+    """
     voters = [each for each in members if each.votes]
     unnamed = [each for each in voters if not each.name and not each.is_lost]
-    able, left = _survivors(members, working, {one.name for one in servers.followers})
-    needed = (len(voters) + 1) // 2 + 1
+    electable, surviving = _survivors(members, working, {one.name for one in servers.followers})
+    needed = (len(voters) + 1) // 2 + 1  # `voters` lacks the leader
     refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
     renamed = [each for each in voters if each.has_another_id and each.name in working]
     for each in renamed:
         fix = f"set the node_id of {each.name} to {each.id} again, restart it, and see that it is unsealed"
-        if left + 1 < needed:
+        if surviving + 1 < needed:
             fix = f"first add a voter, because the others have no quorum while {each.name} restarts; then ask again"
         yield Risk(f"{each.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
-    if able and left + len(renamed) >= needed:
-        yield Successor(servers.leader.name, tuple(sorted(able)), lossless=True)
-    elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
+    # Either a majority is sure, or it depends on servers that we could not read, or there is none.
+    if electable and surviving + len(renamed) >= needed:
+        yield Successor(servers.leader.name, tuple(sorted(electable)), lossless=True)
+    elif surviving + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
-    elif left + sum(not each.is_healthy for each in unnamed) >= needed:
+    elif surviving + sum(not each.is_healthy for each in unnamed) >= needed:
         grant = f'list them in a platform file, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
         raise NotChecked("it depends on voters that are not listed", grant)
     else:
-        why = f"the leader's failure would leave {left} of {len(voters) + 1} voters, which is no quorum"
+        why = f"the leader's failure would leave {surviving} of {len(voters) + 1} voters, which is no quorum"
         idle = ", ".join(each.name or each.id for each in members if not each.votes)
-        yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, left))
+        yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, surviving))
 
 
-def _survivors(members: list[Member], working: set[str], listed: set[str]) -> tuple[set[str], int]:
-    """Return the voters that may be elected, and how many of them are sure to work."""
-    able = {each.name for each in members if each.votes and each.name in working and not each.is_lost}
-    unnamed, unplaced = [each for each in members if not each.name], listed - {each.name for each in members}
-    if len(unnamed) == len(unplaced) and all(each.votes and not each.is_lost for each in unnamed):
-        able |= unplaced & working  # whichever members they are, they vote
-        return able, len(able)
+def _survivors(members: list[RaftMember], working: set[str], listed: set[str]) -> tuple[set[str], int]:
+    """Return the names of the voters that may be elected, and how many of them are sure to work.
+
+    A member without a name may be one of the listed servers that no member was matched to. So a healthy one counts only
+    as far as those servers work.
+    """
+    electable = {each.name for each in members if each.votes and each.name in working and not each.is_lost}
+    unnamed, unmatched = [each for each in members if not each.name], listed - {each.name for each in members}
+    if len(unnamed) == len(unmatched) and all(each.votes and not each.is_lost for each in unnamed):
+        electable |= unmatched & working  # whichever members they are, they vote
+        return electable, len(electable)
     healthy = {each.id for each in unnamed if each.votes and each.is_healthy}
-    return able | healthy, len(able) + max(0, min(len(healthy), len(unnamed) - len(unplaced - working)))
+    return electable | healthy, len(electable) + max(0, min(len(healthy), len(unnamed) - len(unmatched - working)))
 
 
-def _to_remove(servers: Servers, voters: list[Member], left: int) -> str:
-    """Return commands only for voters that both the file and the leader have given up, and only if three remain."""
+def _to_remove(servers: Servers, voters: list[RaftMember], left: int) -> str:
+    """Return how to remove dead voters: only those that neither the file nor the leader knows, and if three stay."""
     gone = [each.id for each in voters if each.is_lost and not each.name and not each.has_another_id]
     if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
         return ""
@@ -119,7 +135,7 @@ def _command(servers: Servers, verb: str, *arguments: str) -> str:
     An agent's address would override `-address`. A pod is reached here only through a port that we forward.
     """
     vault, leader, where = servers.component, servers.leader, ""
-    program = "bao" if servers.read(readings.health, leader).is_openbao else "vault"
+    program = "bao" if servers.read(readings.read_health, leader).is_openbao else "vault"
     host, place = vault.asks(vault.known).host, authority(leader.address, leader.port)
     if "selector" in servers.entry:
         place, where = authority("127.0.0.1", leader.own_port or vault.port), f" in the pod {leader.name}"
@@ -138,7 +154,7 @@ def _command(servers: Servers, verb: str, *arguments: str) -> str:
     step=Step.REJOIN,
 )
 def auto_unseal(servers: Servers) -> Found:
-    kinds = set(map(seal_type, servers.each(seal).values()))
+    kinds = set(map(seal_type, servers.each(read_seal).values()))
     for kind in sorted(kinds - {"shamir", "static"}):
         yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({kind})")
     if "shamir" in kinds and AFTER_START not in servers.entry:
@@ -159,16 +175,16 @@ def service(servers: Servers) -> Found:
         raise NotApplicable
     leader, entrances = servers.leader, servers.component.service.entrances
     own = {(one.address, one.port) for one in servers.answers}
-    doors = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
+    proxies = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
     if is_tied_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"
-    elif doors or not entrances:
+    elif proxies or not entrances:
         yield Assumed(f"the clients' address {'follows a new' if entrances else 'leads to the'} leader")
-    for door, found in servers.each(readings.behind, doors).items():
-        if isinstance(found, str):
-            yield f"the service {door} does not answer ({found})"
-        elif found.get("cluster_id") != servers.read(seal, leader).get("cluster_id"):
-            yield f"the service {door} leads to {'a sealed server' if found['sealed'] else 'another cluster'}"
+    for proxy, seal in servers.each(readings.behind_service, proxies).items():
+        if isinstance(seal, str):
+            yield f"the service {proxy} does not answer ({seal})"
+        elif seal.get("cluster_id") != servers.read(read_seal, leader).get("cluster_id"):
+            yield f"the service {proxy} leads to {'a sealed server' if seal['sealed'] else 'another cluster'}"
 
 
 @rule(
@@ -183,7 +199,7 @@ def audit(servers: Servers) -> Found:
     if not (devices := servers.read(readings.audit_devices, servers.leader)):
         raise NotApplicable
     yield Present("auditing")
-    if not any((its.get("options") or {}).get("file_path") in ("stdout", "discard") for its in devices.values()):
+    if not any((device.get("options") or {}).get("file_path") in ("stdout", "discard") for device in devices.values()):
         yield Assumed(f"the standbys can open the audit device {' or '.join(devices)}")
     if len(devices) == 1:
         [only] = devices
@@ -192,17 +208,18 @@ def audit(servers: Servers) -> Found:
 
 def _to_add_a_device(servers: Servers, only: str) -> str:
     """Return the steps for this product. OpenBao refuses the command since 2.4, unless its configuration allows it."""
-    health = servers.read(readings.health, servers.leader)
+    health = servers.read(readings.read_health, servers.leader)
     choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
-    if health.is_openbao and not health.said["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
-        settings = servers.read(readings.Optional(CONFIGURATION), servers.leader) or {}
+    if health.is_openbao and not health.page["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
+        settings = servers.read(readings.OptionalPath(CONFIGURATION), servers.leader) or {}
         if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
             return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
-    own = ["-local"] if health.said.get("enterprise") else []  # or else other clusters would get it too
+    own = ["-local"] if health.page.get("enterprise") else []  # or else other clusters would get it too
     path = "-path=second" if only == "spare/" else "-path=spare"
     return f"{choose}; then run {_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
 
 
+# The engine applies every rule among this module's variables, in their order.
 _settings_understood = understood.understood
 _certificate = certificate_rule(
     "vault", _KILL, readings.certificate, "send that server SIGHUP; a restart would seal it"

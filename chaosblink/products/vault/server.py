@@ -1,4 +1,8 @@
-"""Vault: OpenBao or Vault servers on Raft; one leader, every other a standby that votes."""
+"""Vault and OpenBao as a component: how the engine asks for their roles, their health and their timeouts.
+
+`Vault` implements `Server`, whose docstrings explain each method. Asking for the leader needs no token. With an
+administrator's token or an AppRole, the check of redundancy also asks Raft's autopilot.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +23,13 @@ from chaosblink.products.vault.api import ADMIN_TOKEN, AUTOPILOT, CONFIGURATION,
 from chaosblink.products.vault.description import ADVICE, SIGNS, VaultEntry
 
 HOST = "vault.blinkchamber.test"
-"""The name in the servers' certificates if nothing describes them, as in the specs of earlier releases."""
+"""The name in the servers' certificates if no description of the platform gives one."""
 _FOR_THE_LEADER = f"/v1/{RAFT}"
 """Only the leader answers this. Without a token, it refuses."""
 
 
 class Vault(Server):
-    """Querying the leader needs no token; querying the voters needs an administrator's token or an AppRole."""
+    """One leader, and standbys that vote."""
 
     name = "vault"
     title = "Vault"
@@ -56,7 +60,7 @@ class Vault(Server):
 
     @classmethod
     def asks(cls, known: Known) -> Http:
-        """Under the name in its certificates; in plain text if its service has no CA."""
+        """Return the request for the leader: with TLS and the name in the certificates, or plain if there is no CA."""
         service = known.services.get(cls.name)
         if service is None:
             return cls.question
@@ -64,7 +68,7 @@ class Vault(Server):
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, known: Known) -> Answer:
-        """leader, standby or sealed, and the leader that it follows."""
+        """Return the role, which is leader, standby or sealed, and the leader that the server follows."""
         if reply.status == 503:
             return Answer("sealed")
         status = json.loads(reply.body)
@@ -82,7 +86,10 @@ class Vault(Server):
         return None if index is None else Position(int(index))
 
     def answer(self, instance: Instance) -> Answer:
-        """With `redact_addresses`, a standby names no leader. It has one if a request that it passes on is answered."""
+        """Return a server's role, and find out whether a standby that names no leader has one.
+
+        `redact_addresses` hides the leader. The standby has one if a request that it passes on is answered.
+        """
         answer = super().answer(instance)
         if answer.role == "standby" and not answer.attached:
             with suppress(Exception):  # the HTTP client raises its own types
@@ -102,8 +109,8 @@ class Vault(Server):
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
         ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
-        found = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
-        return Findings([] if found.ok else [found.why], found.why)
+        redundancy = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
+        return Findings([] if redundancy.ok else [redundancy.why], redundancy.why)
 
     def waits(self) -> list[Wait]:
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
@@ -123,6 +130,7 @@ class Vault(Server):
             return ""
 
     def admin_token(self, leader: Instance) -> str:
+        """Return the administrator's token, after a login with the AppRole if the account has none."""
         self._token = self._token or self.service.value(ADMIN_TOKEN)
         if not self._token:
             role = json.dumps({name: self.service.value(name) for name in ("role_id", "secret_id")}).encode()
@@ -160,6 +168,7 @@ def client_address(server: dict[str, Any]) -> tuple[str, int]:
 
 
 def _voters(state: dict[str, Any], expected: list[str]) -> Redundancy:
+    """Return whether autopilot's state has every expected server as a healthy voter."""
     voters = set(state.get("voters") or [])
     servers = state.get("servers") or {}
     ill = sorted(name for name, server in servers.items() if not server.get("healthy"))

@@ -1,4 +1,8 @@
-"""Sorts the settings and states of Vault and OpenBao by what they mean for a failover.
+"""Lists the settings and states of Vault and OpenBao whose effect on a failover we understand.
+
+Our prediction of a failover must not be wrong because of a setting that we have never heard of. So a setting is either
+*judged* by a conformance rule, or *harmless*. The functions `in_...` return all others, which make the verdict
+inconclusive.
 
 The lists follow `Config.Sanitized`, the Raft backend's options, and the replies of `sys/health` and `sys/seal-status`.
 """
@@ -41,6 +45,7 @@ _EFFECTS = {
     "removed_from_cluster": "it can never lead again",
     "cleanup_dead_servers": "a server that is down for a short while loses its vote, and may be unable to rejoin",
 }
+"""What some of the other settings can do to a failover."""
 _STATUS = re.compile(
     "type|initialized|sealed|t|n|progress|nonce|version|(build|commit)_date|cluster_(name|id)|recovery_seal.*"
     "|storage_type|hcp_link_.*|(performance_)?standby|server_time_utc|enterprise|license|last_wal|.*_ms"
@@ -56,15 +61,15 @@ _AUTOPILOT = re.compile(
 
 def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     """Return nested settings under names such as `storage.raft.path`, without what is each listener's own."""
-    found: dict[str, Any] = {}
+    flattened: dict[str, Any] = {}
     for name, value in settings.items():
         if isinstance(value, dict):
-            found |= flat(value, f"{prefix}{name}.")
+            flattened |= flat(value, f"{prefix}{name}.")
         elif name == "listeners":
-            found[name] = [_shared(each["config"] or {}) for each in value or () if each["type"] == "tcp"]
+            flattened[name] = [_shared(each["config"] or {}) for each in value or () if each["type"] == "tcp"]
         else:
-            found[prefix + name] = value
-    return found
+            flattened[prefix + name] = value
+    return flattened
 
 
 def _shared(listener: Mapping[str, Any]) -> dict[str, Any]:
@@ -73,35 +78,39 @@ def _shared(listener: Mapping[str, Any]) -> dict[str, Any]:
 
 def in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
     """Return each flat setting that is neither judged nor harmless, with its effect if that is known."""
-    names = [name for name in _set(settings) if name not in (*ALIKE, _MULTIPLIER) and not _KNOWN.fullmatch(name)]
+    names = [
+        name
+        for name in _names_that_are_set(settings)
+        if name not in (*ALIKE, _MULTIPLIER) and not _KNOWN.fullmatch(name)
+    ]
     names += [_MULTIPLIER] if int(settings.get(_MULTIPLIER) or 0) > _MOST_MULTIPLIER else []
-    found = {name: _EFFECTS.get(name, "") for name in names}
+    doubtful = {name: _EFFECTS.get(name, "") for name in names}
     if len(seals := settings.get("seals") or ()) > 1 or any(each["disabled"] for each in seals):
-        found["seals"] = "there are several, or one is disabled, as during a migration"
-    return found
+        doubtful["seals"] = "there are several, or one is disabled, as during a migration"
+    return doubtful
 
 
 def in_status(status: Mapping[str, Any]) -> dict[str, str]:
-    """Return the same for the fields of a server's seal and health."""
-    found = {name: _EFFECTS.get(name, "") for name in _set(status) if not _STATUS.fullmatch(name)}
+    """Return each field of a server's seal and health that is neither judged nor harmless, with its effect."""
+    doubtful = {name: _EFFECTS.get(name, "") for name in _names_that_are_set(status) if not _STATUS.fullmatch(name)}
     if status.get("ha_connection_healthy") is False:
-        found["ha_connection_healthy"] = "its heartbeats do not reach the leader"
+        doubtful["ha_connection_healthy"] = "its heartbeats do not reach the leader"
     if (status.get("license") or {}).get("terminated"):
-        found["license"] = "it has ended, so a server that restarts stays sealed"
+        doubtful["license"] = "it has ended, so a server that restarts stays sealed"
     for name in ("replication_dr_mode", "replication_performance_mode"):
         if status.get(name) in ("secondary", "bootstrapping"):
-            found[name] = "this cluster depends on another"
-    return found
+            doubtful[name] = "this cluster depends on another"
+    return doubtful
 
 
 def in_autopilot(settings: Mapping[str, Any]) -> dict[str, str]:
-    """Return the same for autopilot. Removing a server that has been dead for an hour or more is harmless."""
-    names = {name for name in _set(settings) if not _AUTOPILOT.fullmatch(name)}
+    """Return autopilot's doubtful settings. Removing a server that has been dead for an hour is harmless."""
+    names = {name for name in _names_that_are_set(settings) if not _AUTOPILOT.fullmatch(name)}
     if "h" in settings.get("dead_server_last_contact_threshold", ""):
         names.discard("cleanup_dead_servers")
     return {name: _EFFECTS.get(name, "") for name in sorted(names)}
 
 
-def _set(settings: Mapping[str, Any]) -> list[str]:
-    """Both products show a setting that the configuration lacks as empty, 0 or false."""
+def _names_that_are_set(settings: Mapping[str, Any]) -> list[str]:
+    """Return the names of the settings that are set. Both products show any other as empty, 0 or false."""
     return [name for name, value in settings.items() if value and value not in ("0", "false")]

@@ -1,4 +1,9 @@
-"""Vault or OpenBao on Raft as a store: ids are the names of secrets."""
+"""Vault as a store: the part that lets a run prove that no acknowledged write was lost.
+
+During a fault, our writers create KV secrets whose names are unique ids. Afterwards, the engine takes the leader's
+`position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones. The base class
+`Store` explains the other methods. If the user lists several hosts for the clients, `route.ways()` has a route to each.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +37,10 @@ THROTTLED_S = 70.0
 
 
 class Vault(Store):
-    """OpenBao's standbys answer from their own copy; HashiCorp's only report how much log they have applied."""
+    """Makes the writers, and lists their secrets.
+
+    OpenBao's standbys answer from their own copy. HashiCorp's only report how much of the log they have applied.
+    """
 
     server = vault.Vault
     scratch = "the secrets below chaos/{run}"
@@ -114,12 +122,13 @@ class Vault(Store):
         return link
 
     def unlisted_leader(self) -> Instance | None:
-        for way in self._route.ways():
+        for host_route in self._route.ways():
             with contextlib.suppress(httpx.HTTPError):
-                return self._unlisted_behind(Instance("", self.name, 0, way.address, way.port, ""))
+                return self._unlisted_behind(Instance("", self.name, 0, host_route.address, host_route.port, ""))
         return None
 
     def _unlisted_behind(self, service: Instance) -> Instance | None:
+        """Return the leader behind the clients' address if it is none of the listed servers, and stays the same."""
         self._token = self._log_in(service)
         with self._as_client(service) as link:
             if link.request("LIST", self._folder, timeout=PATIENCE_S).status_code == 403:
@@ -127,15 +136,15 @@ class Vault(Store):
         address = self._leader_of(service)["leader_address"]
         for listed in self.servers:
             with contextlib.suppress(httpx.HTTPError):
-                if (said := self._leader_of(listed))["is_self"] and said["leader_address"] == address:
+                if (status := self._leader_of(listed))["is_self"] and status["leader_address"] == address:
                     return None
         stays = address and self._leader_of(service)["leader_address"] == address
         return replace(service, name=httpx.URL(address).netloc.decode()) if stays else None
 
     def _leader_of(self, instance: Instance) -> dict[str, Any]:
         with self._connect(instance) as link:
-            said = link.get("/v1/sys/leader", timeout=PATIENCE_S).raise_for_status().json()
-        return {"is_self": False, "leader_address": "", **said}
+            status = link.get("/v1/sys/leader", timeout=PATIENCE_S).raise_for_status().json()
+        return {"is_self": False, "leader_address": "", **status}
 
     def version(self, instance: Instance) -> str:
         with self._connect(instance) as link:
@@ -163,16 +172,16 @@ class Vault(Store):
             return False
         self._token = secret(route.token_file)
         *earlier, last = route.ways()
-        for way in earlier:
+        for host_route in earlier:
             with contextlib.suppress(httpx.HTTPError, Answered):
-                return self._renew(way)
+                return self._renew(host_route)
         try:
             return self._renew(last)
         except Answered as refusal:
             return refusal.status != 403
 
-    def _renew(self, way: VaultRoute) -> bool:
-        with self._as_client(replace(self.servers[0], address=way.address, port=way.port)) as link:
+    def _renew(self, host_route: VaultRoute) -> bool:
+        with self._as_client(replace(self.servers[0], address=host_route.address, port=host_route.port)) as link:
             link.timeout = httpx.Timeout(PATIENCE_S)
             return vault_check.renew(link)
 
@@ -180,10 +189,13 @@ class Vault(Store):
         """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
         self.position(leader)
         self._delete(leader, ["none"])
-        for number, way in enumerate(self._route.ways()):  # a standby may still see the last secret, and refuse it
-            self._check(leader, way, f"check-{number}")
+        for number, host_route in enumerate(
+            self._route.ways()
+        ):  # a standby may still see the last secret, and refuse it
+            self._check(leader, host_route, f"check-{number}")
 
     def _check(self, leader: Instance, route: VaultRoute, name: str) -> None:
+        """Write a secret through one of the clients' addresses, find it on the leader, and remove it."""
         with self._as_client(replace(leader, address=route.address, port=route.port)) as link:
             path = f"{route.mount}/{{}}/{folder(self.run)}/{name}"
             if not (answer := link.post(f"/v1/{path.format('data')}", content=FIRST_VERSION)).is_success:

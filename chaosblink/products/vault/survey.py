@@ -1,4 +1,9 @@
-"""Asks Vault's servers what they are, and which other members and voters they know."""
+"""Asks Vault's servers about themselves, for the commands that write and check a platform file.
+
+`chaosblink describe` calls `ask` with a container's port, a `Door`, and gets the server's report as a `Told`.
+`chaosblink check` calls `unsupported` and `members`; the latter returns as `Members` where the cluster differs from the
+file.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +22,7 @@ from chaosblink.products.vault.api import ADMIN_TOKEN, RAFT, seal_type
 
 NO_FAILOVER = "its storage ({storage}) has no high availability, so no other server can take over; use Raft"
 UNSEAL = "after_start: ./unseal.sh http://{address}  # a killed server stays sealed unless this command unseals it"
+"""The line that `describe` suggests for a server with Shamir's seal."""
 
 
 def ask(door: Door) -> Told | None:
@@ -27,12 +33,12 @@ def ask(door: Door) -> Told | None:
         url = f"{scheme}://{authority(door.address, door.port)}/v1/sys"
         try:
             with httpx.Client(base_url=url, verify=unverified, timeout=ASK_TIMEOUT_S, trust_env=False) as link:
-                facts = _from_answers(link.get("/seal-status").json(), link.get("/leader").json())
+                report = _from_answers(link.get("/seal-status").json(), link.get("/leader").json())
         except (httpx.HTTPError, LookupError, TypeError, ValueError):
             continue
         if scheme == "http":
-            return replace(facts, settings={})
-        return replace(facts, lacks={"ca.crt": "it uses TLS"})
+            return replace(report, settings={})
+        return replace(report, lacks={"ca.crt": "it uses TLS"})
     return None
 
 
@@ -43,13 +49,14 @@ def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
         cluster=str(seal.get("cluster_id", "")),
         leads=not seal["sealed"],  # a standby passes writes on
         settings={"host": Guess(host, "a guess: a name that is in every server's certificate")} if host else {},
-        unsupported=_mode(seal, leader),
+        unsupported=_why_no_failover(seal, leader),
         line=UNSEAL if seal_type(seal) == "shamir" else "",
         note="it is sealed: unseal it" if seal["sealed"] else "",
     )
 
 
-def _mode(seal: dict[str, Any], leader: dict[str, Any]) -> str:
+def _why_no_failover(seal: dict[str, Any], leader: dict[str, Any]) -> str:
+    """Return why a server's storage cannot fail over; empty if it can, or if the server does not tell."""
     if seal["sealed"] or leader.get("ha_enabled") or leader.get("errors"):
         return ""
     return NO_FAILOVER.format(storage=seal.get("storage_type", "unknown"))
@@ -58,7 +65,7 @@ def _mode(seal: dict[str, Any], leader: dict[str, Any]) -> str:
 def unsupported(servers: RunningServers) -> str:
     """Return why the first server's storage cannot be tested."""
     first = servers.instances()[0]
-    why = _mode(*(_read(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
+    why = _why_no_failover(*(_read(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
     return why and f"{first.name}: {why}"
 
 

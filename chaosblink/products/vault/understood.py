@@ -1,4 +1,9 @@
-"""The rule that names each setting and state of Vault whose effect on a failover is not known."""
+"""The conformance rule that names each setting and state of Vault whose effect on a failover is unknown.
+
+The other rules predict a failover only from what they know. This one yields `NotUnderstood` for anything unusual, which
+makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. `Unexamined` only tells
+the user what the token could not read.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,7 @@ from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, NotUnder
 from chaosblink.products.vault import readings
 from chaosblink.products.vault import settings as vault_settings
 from chaosblink.products.vault.api import CONFIGURATION, HA_STATUS, RAFT, seal_type
-from chaosblink.products.vault.readings import Optional
+from chaosblink.products.vault.readings import OptionalPath
 
 _AUTOPILOTS_SETTINGS = "sys/storage/raft/autopilot/configuration"
 _MOST_SKEW_S = 10
@@ -28,39 +33,47 @@ _MOST_SKEW_S = 10
 def understood(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
-    leader, working = servers.leader, [one for one, answer in servers.answers.items() if not answer.trouble]
-    seals, health = servers.each(readings.seal, working), servers.each(readings.health, working)
-    for one, its in (*seals.items(), *((one, its.said) for one, its in health.items())):
-        yield from (NotUnderstood(name, one, why) for name, why in vault_settings.in_status(its).items())
-    yield from _differing("version", [its["version"] for its in seals.values()])
-    yield from _differing("seal", [seal_type(its) for its in seals.values()])
-    if (
-        health
-        and max(x.least_ahead_s for x in health.values()) - min(x.most_ahead_s for x in health.values()) > _MOST_SKEW_S
-    ):
+    leader, working = (
+        servers.leader,
+        [server_name for server_name, answer in servers.answers.items() if not answer.trouble],
+    )
+    seals, health = servers.each(readings.read_seal, working), servers.each(readings.read_health, working)
+    for server_name, page in (*seals.items(), *((server_name, page.page) for server_name, page in health.items())):
+        yield from (NotUnderstood(name, server_name, why) for name, why in vault_settings.in_status(page).items())
+    yield from _differing("version", [page["version"] for page in seals.values()])
+    yield from _differing("seal", [seal_type(page) for page in seals.values()])
+    if health and _least_skew_s(list(health.values())) > _MOST_SKEW_S:
         yield NotUnderstood("server_time_utc", why="the clocks differ, so leases may end early on a new leader")
 
     # A token that was enough for the other rules need not read these.
     paths = CONFIGURATION, HA_STATUS, RAFT, _AUTOPILOTS_SETTINGS
-    told = {path: servers.read(Optional(path), leader) for path in paths}
-    if refused := [path for path, its in told.items() if its is None]:
+    pages = {path: servers.read(OptionalPath(path), leader) for path in paths}
+    if refused := [path for path, page in pages.items() if page is None]:
         yield Unexamined(f"what {' and '.join(refused)} would show, if the token had `read` there")
-    autopilot = vault_settings.in_autopilot(told[_AUTOPILOTS_SETTINGS] or {})
+    autopilot = vault_settings.in_autopilot(pages[_AUTOPILOTS_SETTINGS] or {})
     yield from (NotUnderstood(name, why=why) for name, why in autopilot.items())
-    if told[RAFT] and told[HA_STATUS]:
-        yield from _moved(told[RAFT]["config"]["servers"], told[HA_STATUS]["nodes"])
-    if told[CONFIGURATION]:
-        read = replace(servers, gaps=[]).each(Optional(CONFIGURATION), working)
-        if silent := [one.name for one in working if not read.get(one.name)]:
+    if pages[RAFT] and pages[HA_STATUS]:
+        yield from _moved(pages[RAFT]["config"]["servers"], pages[HA_STATUS]["nodes"])
+    if pages[CONFIGURATION]:
+        read = replace(servers, gaps=[]).each(OptionalPath(CONFIGURATION), working)
+        if silent := [server_name.name for server_name in working if not read.get(server_name.name)]:
             yield Unexamined(f"the configuration of {', '.join(silent)}, which only a leader shows")
-        yield from _configured({one: vault_settings.flat(its) for one, its in read.items() if its})
+        yield from _configured({server_name: vault_settings.flat(page) for server_name, page in read.items() if page})
+
+
+def _least_skew_s(servers: list[readings.Health]) -> float:
+    """Return by how much the fastest and the slowest clock certainly differ."""
+    return max(server.least_ahead_s for server in servers) - min(server.most_ahead_s for server in servers)
 
 
 def _configured(settings: dict[str, dict[str, Any]]) -> Found:
-    for one, its in settings.items():
-        yield from (NotUnderstood(name, one, why) for name, why in vault_settings.in_configuration(its).items())
+    """Yield the unusual settings of each server, and those that must be alike but are not."""
+    for server_name, values in settings.items():
+        yield from (
+            NotUnderstood(name, server_name, why) for name, why in vault_settings.in_configuration(values).items()
+        )
     for name in vault_settings.ALIKE:
-        yield from _differing(name, [its.get(name) for its in settings.values()])
+        yield from _differing(name, [values.get(name) for values in settings.values()])
 
 
 def _differing(name: str, values: list[Any]) -> Found:

@@ -1,4 +1,9 @@
-"""Writes secrets to Vault's KV v2 store, and decides which failures prove that nothing was stored."""
+"""Our own writers for Vault. During a fault, they create KV v2 secrets with unique names, as a Jepsen client would.
+
+A *path* is one way of writing, such as over kept or over new connections. The engine calls `operate` for each attempt.
+After an error, `verdict` decides between `fail`, if nothing can have been stored, and `unknown`. A *way* is the route
+to one of the hosts that the user has listed for clients.
+"""
 
 from __future__ import annotations
 
@@ -63,12 +68,22 @@ class VaultRoute(Route):
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
+        """Return the route from the platform's description; None if that has no Vault."""
         if not (service := spec.services.get(cls.name)):
             return None
-        role_id, secret_id, token = (service.files.get(name, "") for name in ("role_id", "secret_id", "token"))
-        host, mount, curve = map(service.value, ("host", "mount", "curve"))
-        place, listed = (service.address, service.port, service.ca_file), service.has(LISTED)
-        return cls(*place, role_id, secret_id, host, service.states("standby_reads"), token, mount, curve, listed)
+        return cls(
+            address=service.address,
+            port=service.port,
+            ca_file=service.ca_file,
+            role_id_file=service.files.get("role_id", ""),
+            secret_id_file=service.files.get("secret_id", ""),
+            host=service.value("host"),
+            standby_reads=service.states("standby_reads"),
+            token_file=service.files.get("token", ""),
+            mount=service.value("mount"),
+            curve=service.value("curve"),
+            listed=service.has(LISTED),
+        )
 
 
 STATUSES = {
@@ -100,7 +115,7 @@ class ErrorStatus(Exception):
         self.status = status
 
 
-def _own_words(body: bytes) -> str:
+def _server_message(body: bytes) -> str:
     """Return the errors in an answer of Vault; nothing for a proxy's page."""
     try:
         return "; ".join(json.loads(body)["errors"])
@@ -221,7 +236,7 @@ class VaultPath:
                 await self._write(client, attempt, way, direct)
                 return
             if not 200 <= answer.status < 300:
-                attempt.said = quotes.safe(_own_words(body), [headers.get("X-Vault-Token", "")])
+                attempt.said = quotes.safe(_server_message(body), [headers.get("X-Vault-Token", "")])
                 raise ErrorStatus(answer.status)
             attempt.server = answer.headers.get("X-Vault-Raft-Node-ID", answer.headers.get("X-Served-By", ""))
 

@@ -99,11 +99,11 @@ def test_the_sentinels_of_valkey_9_0_0_need_one_more_right(tmp_path, monkeypatch
         views["mymaster"].own["valkey_version"] = "9.0.0"
         return views
 
-    watched = failover.watched
+    watched = failover.read_views
     with SentinelSet(tmp_path, **HARDENED).running() as servers:
         rules = Rules(tmp_path, servers.content())
         rules.until("redis-promotion", "pass")
-        monkeypatch.setattr(failover, "watched", of_that_version)
+        monkeypatch.setattr(failover, "read_views", of_that_version)
         found = rules.until("redis-promotion", "fail")
         assert "watcher lacks +failover on r2" in found.why
         paste(servers, found.fix)

@@ -1,4 +1,8 @@
-"""Says whether the etcd behind Patroni keeps its quorum when a database server's machine dies."""
+"""Checks whether the etcd behind Patroni keeps its quorum when a database server's machine dies.
+
+Without that quorum, no standby can take the leader's key. Patroni's API does not say where etcd is, so `_voters` looks
+for it. `quorum` is part of the conformance rule `postgresql-quorum`.
+"""
 
 from __future__ import annotations
 
@@ -32,11 +36,16 @@ peers = [row[2].split(':') for row in map(str.split, open('/proc/net/tcp')) if r
 host = next(socket.inet_ntoa(struct.pack('=I', int(ip, 16))) for ip, port in peers if int(port, 16) == int(sys.argv[1]))
 members = get(host + ':' + sys.argv[1], 'POST', sys.argv[2])['members']
 print(json.dumps([host, [[each, health(each)] for each in members if not each.get('isLearner')]]))"""
-"""It asks the etcd to which a container is connected, because its network may be out of this machine's reach."""
+"""A script for Patroni's container, whose network we may not reach. It prints etcd's host, members and health.
+
+It finds etcd among the container's open connections.
+"""
 
 
 @dataclass(frozen=True)
 class _Voter:
+    """A member of etcd that is no learner."""
+
     name: str
     host: str
     is_healthy: bool | None
@@ -52,19 +61,19 @@ def quorum(servers: Servers) -> Found:
     needed = len(voters) // 2 + 1
     down = "".join(f", and {each.name} is down" for each in voters if each.is_healthy is False)
     for one in sorted(servers.answers, key=lambda one: one == servers.leader):
-        left = [each for each in voters if each.is_healthy is not False and not dies_with(servers, one, each.host)]
-        if len(left) < needed:
-            why = f"etcd needs {needed} of {len(voters)} members{down}, but {len(left)} would outlive {one.name}"
+        surviving = [each for each in voters if each.is_healthy is not False and not dies_with(servers, one, each.host)]
+        if len(surviving) < needed:
+            why = f"etcd needs {needed} of {len(voters)} members{down}, but {len(surviving)} would outlive {one.name}"
             yield why if one == servers.leader else Risk(why)
-        elif one == servers.leader and sum(bool(each.is_healthy) for each in left) < needed:
+        elif one == servers.leader and sum(bool(each.is_healthy) for each in surviving) < needed:
             if _is_apart(servers, voters):
                 continue
-            silent = ", ".join(each.name for each in left if not each.is_healthy)
+            silent = ", ".join(each.name for each in surviving if not each.is_healthy)
             raise NotChecked(f"etcd on {silent} does not answer", "run this on a machine that reaches every member")
 
 
 def _is_kubernetes(servers: Servers) -> bool:
-    """With Kubernetes as its store, each Patroni keeps its member's record in an annotation of its pod."""
+    """Return whether Patroni uses Kubernetes instead of etcd. It then keeps its record in its pod's annotation."""
     record = servers.component.target.annotations(servers.leader).get("status", "")
     return "etcd" not in servers.entry and '"api_url"' in record
 
@@ -81,15 +90,19 @@ def _place(servers: Postgresql) -> str:
 
 
 def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
-    """Ask the entry's `etcd`, or else the one that the primary's container uses, or the servers' usual port."""
+    """Return etcd's voters; NotChecked if no etcd is found.
+
+    We ask the platform file's `etcd`, or else the one that the primary's container uses, or else the usual port on the
+    database servers.
+    """
     service, hosts = servers.service, {one.address for one in servers.instances() if one.address}
     if not service.has("etcd") and _place(servers) == CONTAINERS and (found := _seen_inside(servers, leader)):
         return found
     usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
     with ThreadPoolExecutor(9) as pool:
-        for at, said in _lists(service, pool, usual):
-            if members := [each for each in said.get("members", ()) if not each.get("isLearner")]:
-                return list(pool.map(partial(_voter, service, at, said["header"].get("member_id")), members))
+        for at, listing in _lists(service, pool, usual):
+            if members := [each for each in listing.get("members", ()) if not each.get("isLearner")]:
+                return list(pool.map(partial(_voter, service, at, listing["header"].get("member_id")), members))
     if service.has("etcd"):
         how = "check that address; if etcd demands a client certificate, add etcd_cert and etcd_key to the account"
         raise NotChecked("no etcd lists its members at the entry's `etcd`", how)
@@ -109,7 +122,10 @@ def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> 
 
 
 def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:
-    """Return nothing for a member on the loopback, which may be in this container or in one that shares its network."""
+    """Return the voters as the primary's container sees them.
+
+    The result is empty if one is on the loopback, which may be this container or one that shares its network.
+    """
     with suppress(ValueError):
         asked, members = json.loads(inside(servers.target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
         found = [_placed(each, asked, is_healthy) for each, is_healthy in members]
@@ -124,20 +140,25 @@ def _members(service: Service, at: Address) -> tuple[Address, Row]:
 
 
 def _placed(member: Row, asked: str, is_healthy: bool | None) -> _Voter:
-    """A lone member often calls itself localhost."""
+    """Return a member as a voter. A lone member often calls itself localhost, which then means the `asked` host."""
     peer = Address.of(member["peerURLs"][0]).host
     host = asked if is_loopback(peer) else peer
     return _Voter(member.get("name", host), host, is_healthy)
 
 
 def _voter(service: Service, asked: Address, asked_id: str, member: Row) -> _Voter:
-    """The member that was asked may be behind a forwarded port. One that never started has no address for clients."""
+    """Ask a member for its health.
+
+    The member that gave us the list may be behind a forwarded port, so its working address is used again. One that has
+    never started has no address for clients.
+    """
     down = _placed(member, asked.host, False)
     if not member.get("clientURLs"):
         return down
     at = Address.of(member["clientURLs"][0])
-    door = asked if member["ID"] == asked_id else replace(at, host=down.host) if is_loopback(at.host) else at
+    announced = replace(at, host=down.host) if is_loopback(at.host) else at
+    reachable = asked if member["ID"] == asked_id else announced
     try:
-        return replace(down, is_healthy=ask(service, "etcd", door, "/health")["/health"].get("health") == "true")
+        return replace(down, is_healthy=ask(service, "etcd", reachable, "/health")["/health"].get("health") == "true")
     except httpx.HTTPError as error:
         return down if "refused" in str(error) and not is_loopback(at.host) else replace(down, is_healthy=None)

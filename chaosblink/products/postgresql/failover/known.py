@@ -1,4 +1,8 @@
-"""The settings and states that a rule judges, or that cannot stop a failover. Any other is not understood.
+"""Lists the settings of PostgreSQL, Patroni and repmgr whose effect on a failover we understand.
+
+Our prediction of a failover must not be wrong because of a setting that we have never heard of. So each setting here is
+either *judged* by a conformance rule, or *harmless*. Any other is reported as `NotUnderstood`, and the verdict is then
+inconclusive.
 
 The names come from PostgreSQL 12 to 18, Patroni 3.0 and 4.1, and configdata.c of repmgr 5.
 """
@@ -19,7 +23,7 @@ _SLOW = "it can delay a failover for minutes"
 
 @dataclass(frozen=True)
 class SettingsTable:
-    """What is known about one product's settings. A name that is in none of the fields is not understood."""
+    """The understood settings of one program."""
 
     names: str
     """Those that are judged or harmless with any value, separated by spaces."""
@@ -55,8 +59,9 @@ _RESTORES = (
     r"(cp|false|pgbackrest|wal-g|barman-(cloud-)?wal-restore|pg_probackup\S*|restore_command\.sh|manager wal-restore)"
     r"( [^;&|`$\n]*)?"
 )
-"""One call of a usual program, or of Spilo's script. Like any other, it returns only while the archive answers."""
+"""A harmless `restore_command`: one call of a usual program, or of Spilo's script."""
 _BLOCKS_REPLAY = 0, 1000 * 10 * _SLOW_S, "a long query can hold up the replay, and with it a promotion"
+"""The harmless range in milliseconds, and the effect of a value outside it."""
 POSTGRESQL = SettingsTable(
     # judged
     "synchronous_commit synchronous_standby_names recovery_min_apply_delay recovery_target recovery_target_name "
@@ -168,6 +173,6 @@ def of_repmgr(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
 def of_patroni(section: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
     """Yield what is not understood in a section `postgresql`. Its ways to copy a server have names of the user's."""
     methods = section.get("create_replica_methods") or section.get("create_replica_method") or ()
-    copies = {name for name, its in section.items() if isinstance(its, dict) and "command" in its}
-    rest = {name: its for name, its in section.items() if name not in copies and name not in methods}
+    copies = {name for name, value in section.items() if isinstance(value, dict) and "command" in value}
+    rest = {name: value for name, value in section.items() if name not in copies and name not in methods}
     return PATRONI_POSTGRESQL.others(rest, server)

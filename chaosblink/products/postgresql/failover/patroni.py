@@ -1,4 +1,9 @@
-"""Patroni's race for the leader's key, after `is_healthiest_node` in ha.py of its versions 3.0 and 4.1."""
+"""Predicts whether Patroni would fail over now, and which standbys could win the race for the leader's key.
+
+It repeats the tests of `is_healthiest_node` in ha.py of Patroni 3.0 and 4.1 on what the members' REST APIs show. The
+base class `Manager` says what each public method must answer. A `Finding` is a reason with an optional fix, and
+`self.state(server)` has a server's settings and statistics from SQL.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,9 @@ from chaosblink.products.postgresql.description import PATRONI, SYNC_STANDBY_NAM
 from chaosblink.products.postgresql.failover import etcd, known
 from chaosblink.products.postgresql.failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
+from chaosblink.products.postgresql.failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, runs_on
 from chaosblink.products.postgresql.manager_defaults import PATRONI_DEFAULTS, PATRONI_PORT
-from chaosblink.products.postgresql.readings import ADMINISTRATOR, Row, answering
+from chaosblink.products.postgresql.readings import NEEDS_ADMINISTRATOR, Row, answering
 
 _MOST_LAG = 1 << 20
 """The default of maximum_lag_on_failover, in bytes."""
@@ -32,7 +37,7 @@ _NAME_THE_API = (
 
 
 class Patroni(Manager):
-    """It is read through the API of every member."""
+    """A cluster that Patroni manages, as the APIs of its members show it."""
 
     name = PATRONI
 
@@ -40,7 +45,7 @@ class Patroni(Manager):
     def _pages(self) -> dict[Instance, dict[str, Row]]:
         """The pages of each server's own Patroni. One answer is enough to find the APIs of the other members."""
         if self.servers.is_endpoint:
-            raise NotChecked("Patroni's API is not behind the endpoint", ADMINISTRATOR)
+            raise NotChecked("Patroni's API is not behind the endpoint", NEEDS_ADMINISTRATOR)
         running = [one for one in answering(self.servers) if self.state(one).manager]
         named, pages = addresses(self.servers.component.service, "patroni_api"), dict[Instance, Row]()
         for at in named or [Address(PATRONI_PORT)]:
@@ -49,13 +54,13 @@ class Patroni(Manager):
             raise next(iter(self.servers.gaps), NotChecked("Patroni's API does not answer", _NAME_THE_API))
         members = next(iter(pages.values()))["/cluster"].get("members", [])
         for one in running:
-            if one not in pages and (url := self._among(members, one).get("api_url")):
+            if one not in pages and (url := self._find_member(members, one).get("api_url")):
                 at = Address.of(url)
                 pages |= self._read(PatroniPages(replace(at, host="") if is_loopback(at.host) else at), [one])
         return pages
 
     def _read(self, reader: PatroniPages, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
-        """Assign each answer by its server's start time, so that another cluster's API never counts."""
+        """Return the pages by server. They are matched by start time, so that another cluster's API never counts."""
         started, found = {self.state(one).own["started"]: one for one in answering(self.servers)}, {}
         for pages in self.servers.each(reader, asked).values():
             with suppress(KeyError, ValueError, TypeError):
@@ -63,6 +68,7 @@ class Patroni(Manager):
         return found
 
     def _status(self, server: Instance) -> Row:
+        """Return a server's page `/patroni`; NotChecked if its API has not answered."""
         if server not in self._pages:
             raise NotChecked(f"Patroni's API does not answer on {server.name}", _NAME_THE_API)
         return self._pages[server]["/patroni"]
@@ -81,7 +87,7 @@ class Patroni(Manager):
                 return dict(json.loads(copy))
             raise
 
-    def _among(self, members: list[Row], server: Instance, name: str = "") -> Row:
+    def _find_member(self, members: list[Row], server: Instance, name: str = "") -> Row:
         """Return a server's member by its name or else by its address; empty if it has none."""
         if not name and server not in self.servers.leaders:
             with suppress(NotChecked, ConnectionError):
@@ -89,14 +95,15 @@ class Patroni(Manager):
         if named := [each for each in members if each["name"] == name or server.is_at(each["name"])]:
             return named[0]
         ports = server.port, server.own_port
-        there = [each for each in members if each.get("port") in ports and is_on(server, each.get("host", ""))]
+        at_address = [each for each in members if each.get("port") in ports and runs_on(server, each.get("host", ""))]
         if server in self.servers.leaders:
-            there += [each for each in members if each["role"] == "leader"]
-        return min(there, key=lambda each: each.get("port") != server.port, default={})
+            at_address += [each for each in members if each["role"] == "leader"]
+        return min(at_address, key=lambda each: each.get("port") != server.port, default={})
 
     def _member(self, server: Instance) -> Row:
+        """Return a server's record in the page `/cluster`; empty if it has none."""
         name = self._status(server)["patroni"].get("name", "") if server in self._pages else ""
-        return self._among(self._members, server, name)
+        return self._find_member(self._members, server, name)
 
     def _is_at_least(self, server: Instance, *version: int) -> bool:
         return tuple(map(int, re.findall(r"\d+", self._status(server)["patroni"]["version"]))) >= version
@@ -118,7 +125,7 @@ class Patroni(Manager):
             yield Finding("Patroni is paused", self.servers.if_healthy(self._to_resume()))
 
     def _to_resume(self) -> str:
-        """When it resumes, Patroni demotes a primary that lacks the key."""
+        """Return how to end a pause. That is safe only if the primary has the key, or Patroni will demote it."""
         with suppress(NotChecked, LookupError):
             if self._member(self.servers.leader).get("role") == "leader":
                 return f"when the maintenance is over, {self._patronictl('resume')}"
@@ -145,15 +152,15 @@ class Patroni(Manager):
         yield from etcd.quorum(self.servers)
 
     def _is_cut_off(self, server: Instance) -> bool:
+        """Return whether a Patroni has not reached its store, such as etcd, for longer than `ttl`."""
         now = self.state(server).own["now"].timestamp()
-        return bool(
-            now - self._status(server).get("dcs_last_seen", now) > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"]))
-        )
+        silent_s = now - self._status(server).get("dcs_last_seen", now)
+        return bool(silent_s > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"])))
 
     def objection(self, standby: Instance) -> Finding | None:
-        return self._limitation(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
+        return self._why_out_of_race(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
 
-    def _limitation(self, standby: Instance) -> Finding | None:
+    def _why_out_of_race(self, standby: Instance) -> Finding | None:
         """Return why a standby neither runs for leader nor votes."""
         if not self.state(standby).manager:
             return Finding("has no Patroni")
@@ -161,14 +168,14 @@ class Patroni(Manager):
             self.state(standby).setting("primary_conninfo")  # without it, the member may only be unrecognized
         if not self._member(standby) or self._is_cut_off(standby):
             return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
-        if tag := self._tag(standby, "nofailover", "failover_priority", 3, 2):
+        if tag := self._tag(standby, "nofailover", "failover_priority", since=(3, 2)):
             return Finding(f"has the tag {tag}", _RETAG)
         if self._status(standby).get("watchdog_failed"):
             return Finding("cannot use the watchdog that it requires", "give Patroni's user a working watchdog device")
         return None
 
-    def _tag(self, standby: Instance, flag: str, priority: str, *since: int) -> str:
-        """Return the tag that excludes a standby. The flag overrules the priority, which older versions ignore."""
+    def _tag(self, standby: Instance, flag: str, priority: str, since: tuple[int, int]) -> str:
+        """Return the tag that excludes a standby: the `flag`, or else a `priority` of 0 from version `since` on."""
         tags = self._status(standby).get("tags", {})
         if tags.get(flag) is not None:
             return flag if tags[flag] else ""
@@ -176,10 +183,10 @@ class Patroni(Manager):
         return f"{priority}: {tags[priority]}" if is_zero else ""
 
     def _lag(self, standby: Instance) -> int:
-        """The primary was read first, so writes in between never count as lag."""
+        """Return how many bytes of WAL a standby lacks. The primary was read first, so later writes never count."""
         wal = self._status(standby)["xlog"]
-        has = max(wal.get("received_location") or 0, wal.get("replayed_location") or 0)
-        return int(self.state(self.servers.leader).rows("pg_current_wal_flush_lsn()")[0]["at"] - has)
+        position = max(wal.get("received_location") or 0, wal.get("replayed_location") or 0)
+        return int(self.state(self.servers.leader).rows("pg_current_wal_flush_lsn()")[0]["at"] - position)
 
     def _why_behind(self, standby: Instance) -> Finding | None:
         if (lag := self._lag(standby)) > (most := int(self._config.get("maximum_lag_on_failover", _MOST_LAG))):
@@ -199,12 +206,12 @@ class Patroni(Manager):
             needed = (
                 len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed + 1
             )
-            votes = sum(not self._limitation(one) and self.name_of(one) in voters for one in self.standbys)
+            votes = sum(not self._why_out_of_race(one) and self.name_of(one) in voters for one in self.standbys)
             fix = "give each standby that may not lead the tag nosync, and reload Patroni there"
             return Finding(f"gets {votes} of the {needed} votes that it needs", fix) if votes < needed else None
         if self.name_of(standby) in voters:
             return None
-        if tag := self._tag(standby, "nosync", "sync_priority", 4, 1):
+        if tag := self._tag(standby, "nosync", "sync_priority", since=(4, 1)):
             return Finding(f"has the tag {tag}, but only a synchronous standby may lead", _RETAG)
         return Finding("is not a synchronous standby")
 
@@ -212,6 +219,7 @@ class Patroni(Manager):
         return ()  # pre_promote is not understood, and the watchdog is a test of the candidates
 
     def _file(self, server: Instance) -> Rewind | None:
+        """Return what a server's patroni.yml says; None if the account may not read files, or it is not found."""
         return self.servers.read(rewind, server) if self.state(server).patroni_file else None
 
     def not_understood(self) -> Found:
@@ -266,9 +274,9 @@ class Patroni(Manager):
         yield from self.without_hints()
 
     def strangers(self) -> list[str]:
-        known = {self._member(one).get("name") for one in self.servers.answers}
+        listed = {self._member(one).get("name") for one in self.servers.answers}
         surplus = max(0, len(self._members) - len(self.servers.answers))
-        return [each["name"] for each in self._members if each["name"] not in known][:surplus]
+        return [each["name"] for each in self._members if each["name"] not in listed][:surplus]
 
     def name_of(self, standby: Instance) -> str:
         return str(self._member(standby).get("name") or super().name_of(standby))
@@ -289,10 +297,14 @@ class Patroni(Manager):
 
     @property
     def _would_hang(self) -> bool:
+        """Whether the strict synchronous mode would leave a new primary without a standby for its commits."""
         return _is_on(self._config.get("synchronous_mode_strict")) and len(self.standbys) + self.servers.unlisted < 2
 
     def to_synchronous(self) -> str:
-        """Only a synchronous standby may then lead, so each one that Patroni could pick must be a candidate."""
+        """Return how to turn on `synchronous_mode`, with a command only if that cannot stop a failover.
+
+        Only a synchronous standby may then lead, so each one that Patroni could pick must be a candidate.
+        """
         if self._is_synchronous:
             return "synchronous_mode is on, so give Patroni a standby that keeps up and has no tag nosync"
         if _is_on(self._config.get("pause")) or self._would_hang or self.strangers():
@@ -302,7 +314,7 @@ class Patroni(Manager):
             )
         streaming = {row["application_name"] for row in self.senders}
         direct = [one for one in self.standbys if self.name_of(one) in streaming]
-        picked = [one for one in direct if not self._tag(one, "nosync", "sync_priority", 4, 1)]
+        picked = [one for one in direct if not self._tag(one, "nosync", "sync_priority", since=(4, 1))]
         late = any(one in self.unfit or self.why_slow(one) or self._lag(one) > CAUGHT_UP for one in picked)
         if not picked or late or any(map(has_stalled, self.senders)):
             return (

@@ -1,4 +1,9 @@
-"""repmgrd's election, after `do_election` in repmgrd-physical.c of repmgr 5."""
+"""Predicts whether repmgrd would fail over now, and which standbys could win its election.
+
+It repeats the tests of `do_election` in repmgrd-physical.c of repmgr 5 on each standby's repmgr.conf and its copy of
+`repmgr.nodes`. The base class `Manager` says what each public method must answer. A `Finding` is a reason with an
+optional fix, and a `Risk` is one that the next failover may survive.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +25,14 @@ from chaosblink.products.postgresql import readings, server_files
 from chaosblink.products.postgresql.apis import CONNECT_S
 from chaosblink.products.postgresql.failover import known
 from chaosblink.products.postgresql.failover.takeover import Manager, dies_with, leads_elsewhere
-from chaosblink.products.postgresql.readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
+from chaosblink.products.postgresql.readings import ALLOWED, NEEDS_ADMINISTRATOR, READ_FILE, REPMGR, Row, answering
 from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.products.postgresql.server_files import Connection
 
 _DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
     repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s,
     EXISTS (TABLE repmgr.voting_term) AS has_term"""
+"""The state of a server's repmgrd."""
 _OFF_THE_PATH = r"""
 SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
     substring(CASE WHEN pg_read_file(process || '/comm', 0, 7, true) = 'repmgrd' THEN
@@ -34,18 +40,19 @@ SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
     END, $$(?:^|\\000)PATH=([^\\]*)\\000$$) path,
     unnest(string_to_array(path, ':')) folder
 HAVING bool_and(folder ~ '^/' AND (pg_stat_file(folder || '/' || %s, true)).size IS NULL)"""
-"""It has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
+"""Has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
 _IS_MISSING = "SELECT WHERE (pg_stat_file(%s, true)).size IS NULL"
 _OF_THE_SHELL = re.compile(
     r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
 )
-"""Words that need no search."""
+"""The first words of a command that are not looked up on the PATH."""
 _COMMANDS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
 _USUAL = {
     "promote_command": (("repmgr",), "promote"),
     "follow_command": (("repmgr",), "follow"),
     "service_promote_command": (("pg_ctl", "pg_ctlcluster"), "promote"),
 }
+"""For each of repmgrd's commands, the programs and the verb that repmgr's manual suggests."""
 _RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
 _REGISTER = "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
 _STALLED_S = 15
@@ -59,8 +66,11 @@ class _Node:
     """What one standby knows. Its commands and connection strings may hold secrets."""
 
     daemon: Row
+    """Its row of `_DAEMON`."""
     records: dict[int, Row]
+    """Its copy of `repmgr.nodes`, by node id."""
     written: dict[str, str]
+    """The settings in its repmgr.conf; empty if that cannot be read."""
     missing: dict[str, str]
     """For each setting that names a file which does not exist, that file."""
     path: str
@@ -78,12 +88,14 @@ class _Node:
     @property
     def conf(self) -> dict[str, str]:
         if not self.written:
-            raise NotChecked("repmgr.conf cannot be read", f"name its path as `repmgr_conf`, and {ADMINISTRATOR}")
+            raise NotChecked("repmgr.conf cannot be read", f"name its path as `repmgr_conf`, and {NEEDS_ADMINISTRATOR}")
         return self.written
 
 
 @dataclass(frozen=True)
 class _NodeReader:
+    """Reads a standby's `_Node` from repmgr's database."""
+
     database: str
 
     def __call__(self, servers: Postgresql, server: Instance) -> _Node:
@@ -103,7 +115,7 @@ class _NodeReader:
                 return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {}, path)
         except psycopg.OperationalError as error:
             if re.search("permission denied|pg_hba.conf", str(error)):
-                raise NotChecked("the account may not connect to repmgr's database", ADMINISTRATOR) from None
+                raise NotChecked("the account may not connect to repmgr's database", NEEDS_ADMINISTRATOR) from None
             raise
 
 
@@ -133,6 +145,7 @@ def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str
             yield "data_directory", version
     for name in _COMMANDS:
         words = _words(conf.get(name, ""))
+        # A path is a file if it is the program, or follows this word: repmgr's `-f`, or a shell.
         takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
         if (bare := re.match(r"[a-z][\w.-]*(?=\s|$)", conf.get(name, ""))) and not _OF_THE_SHELL.fullmatch(bare[0]):
             with suppress(NotChecked):
@@ -146,12 +159,13 @@ def _missing_files(link: Connection, conf: dict[str, str]) -> Iterator[tuple[str
 
 
 def _place(record: Row) -> tuple[str, int]:
+    """Return the host and the port in a node's record."""
     options = conninfo_to_dict(record["conninfo"])
     return str(options.get("hostaddr") or options.get("host") or "localhost"), int(options.get("port") or 5432)
 
 
 class Repmgr(Manager):
-    """It is read on the standbys, because they decide."""
+    """A cluster that repmgr manages. It is read on the standbys, because they decide."""
 
     name = REPMGR
 
@@ -165,6 +179,7 @@ class Repmgr(Manager):
 
     @property
     def _active(self) -> list[Row]:
+        """The records of the active nodes, as the first standby has them."""
         return [row for node in list(self._nodes.values())[:1] for row in node.records.values() if row["active"]]
 
     @property
@@ -192,12 +207,12 @@ class Repmgr(Manager):
         return None
 
     def _to_unpause(self) -> str:
-        """The command acts on all nodes, and one that has lost sight of the primary then starts a failover."""
+        """Return how to end a pause. The command acts on all nodes, and one that misses the primary then fails over."""
         if blind := [one.name for one, node in self._nodes.items() if node.has_not_seen_upstream(_MISSED_S)]:
             return f"unpause it only when repmgrd on {', '.join(blind)} sees its upstream, or it may promote a standby"
-        return f"when the maintenance is over, {self._repmgr(next(iter(self._nodes)), 'service unpause')}"
+        return f"when the maintenance is over, {self._repmgr_step(next(iter(self._nodes)), 'service unpause')}"
 
-    def _repmgr(self, standby: Instance, words: str) -> str:
+    def _repmgr_step(self, standby: Instance, words: str) -> str:
         """Return a step that names this cluster's file, because repmgr would take the first that it finds."""
         node = self._nodes[standby]
         path = node.path if node.path.startswith("/") else node.record.get("config_file", "")
@@ -206,7 +221,10 @@ class Repmgr(Manager):
         return f"use repmgr's {words} with the repmgr.conf of {standby.name}"
 
     def _why_unregistered(self, standby: Instance) -> Finding | None:
-        """repmgrd may refuse to start with such a record. Registering names the primary as the upstream."""
+        """Return what is wrong with a standby's record, for which repmgrd may refuse to start.
+
+        The plain command to register it makes the primary its upstream, so that is proposed only if it is true.
+        """
         node = self._nodes[standby]
         if node.daemon["id"] in (None, -1):
             return None
@@ -222,7 +240,7 @@ class Repmgr(Manager):
         is_its_own = not node.record or node.record["node_name"] == node.written.get("node_name")
         streams = any(row["application_name"] == node.written.get("node_name") for row in self.senders)
         if is_its_own and streams and node.record != self._primary:
-            fix = self._repmgr(standby, "standby register --force")
+            fix = self._repmgr_step(standby, "standby register --force")
         return Finding(
             why, self.servers.if_healthy(fix + ("" if node.daemon["runs"] else ", then start repmgrd there"))
         )
@@ -232,7 +250,7 @@ class Repmgr(Manager):
         return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
 
     def quorum(self) -> Found:
-        """A standby must see most of the primary's direct followers, and one node in the primary's location."""
+        """Yield why no election can be won: that needs most direct followers, and a node in the primary's location."""
         if not self._nodes:
             return
         if not self._primary:
@@ -252,10 +270,12 @@ class Repmgr(Manager):
             yield Finding(why, "add a witness or a standby in that location")
 
     def _is_direct(self, record: Row) -> bool:
+        """Return whether a node follows the primary itself, and no other standby."""
         streams = any(row["application_name"] == record["node_name"] for row in self.senders)
         return streams or record["upstream_node_id"] == self._primary.get("node_id")
 
     def _outlives_primary(self, record: Row) -> bool:
+        """Return whether a node would still be there to vote after the primary's machine has died."""
         if any(node.daemon["id"] == record["node_id"] for node in self._nodes.values()):
             return True
         if record["type"] != "witness":
@@ -285,22 +305,26 @@ class Repmgr(Manager):
         return None if self._is_direct(node.record) else Finding("follows another standby")
 
     def promotion(self) -> Found:
-        """The standbys wait for the winner, even if it never acts. With equal WAL, priority and then id decide."""
+        """Yield why a winner would not promote itself. The others wait for it, even if it never acts.
+
+        With equal WAL, the higher priority wins, and then the lower id.
+        """
         records = {one: self._nodes[one].record for one in self.candidates}
-        for place, one in enumerate(sorted(records, key=lambda x: (-records[x]["priority"], records[x]["node_id"]))):
-            commands = (self._command(one, name) for name in _COMMANDS if name != "follow_command")
-            for found in filter(None, [idle] if (idle := self._why_idle(one)) else commands):
-                yield Risk(*found) if place else found
+        ranked = sorted(records, key=lambda x: (-records[x]["priority"], records[x]["node_id"]))
+        for rank, one in enumerate(ranked):
+            commands = (self._why_command_fails(one, name) for name in _COMMANDS if name != "follow_command")
+            for finding in filter(None, [idle] if (idle := self._why_idle(one)) else commands):
+                yield Risk(*finding) if rank else finding  # only the first is sure to win
 
     def following(self) -> Found:
         for one in self.standbys:
             record = self._nodes[one].record
             must_move = set(self.candidates) - {one} and (not record or self._is_direct(record))
-            if must_move and (found := self._why_idle(one) or self._command(one, "follow_command")):
-                yield found
+            if must_move and (finding := self._why_idle(one) or self._why_command_fails(one, "follow_command")):
+                yield finding
 
-    def _command(self, standby: Instance, name: str) -> Finding | None:
-        """Say what is wrong with one of repmgrd's commands. A message never quotes it."""
+    def _why_command_fails(self, standby: Instance, name: str) -> Finding | None:
+        """Return what is wrong with one of repmgrd's commands, without quoting it, since it may hold a secret."""
         node, fix = self._nodes[standby], f"correct it {_RELOAD}"
         if not (command := node.conf.get(name)):
             return None
@@ -326,7 +350,7 @@ class Repmgr(Manager):
             must_move = bool(set(self.candidates) - {one})
             for name in _COMMANDS:
                 is_run = must_move if name == "follow_command" else one in self.candidates
-                if is_run and not _is_usual(name, node.conf.get(name, "")) and not self._command(one, name):
+                if is_run and not _is_usual(name, node.conf.get(name, "")) and not self._why_command_fails(one, name):
                     yield NotUnderstood(name, one.name, "it is not the usual command")
             if "data_directory" in node.missing:
                 yield NotUnderstood("data_directory", one.name, "repmgr.conf names a folder without a database")
@@ -345,10 +369,10 @@ class Repmgr(Manager):
         return self.without_hints()
 
     def strangers(self) -> list[str]:
-        known = {node.daemon["id"] for node in self._nodes.values()}
+        listed = {node.daemon["id"] for node in self._nodes.values()}
         standbys = [row for row in self._active if row["type"] == "standby"]
         surplus = max(0, len(standbys) - len(self.servers.followers))
-        return [row["node_name"] for row in standbys if row["node_id"] not in known][:surplus]
+        return [row["node_name"] for row in standbys if row["node_id"] not in listed][:surplus]
 
     def announced(self, server: Instance) -> tuple[str, int] | None:
         return _place(self._nodes[server].record)

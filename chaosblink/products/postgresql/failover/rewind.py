@@ -1,4 +1,7 @@
-"""Reads what a server's own patroni.yml says about a promotion and a rewind. Patroni's API does not show that file."""
+"""Reads a server's own patroni.yml through SQL, because Patroni's API does not show that file.
+
+Its settings decide whether an old primary can rejoin with pg_rewind, and whether a script can refuse a promotion.
+"""
 
 from __future__ import annotations
 
@@ -24,22 +27,27 @@ _PLACES = ("../patroni", "/etc/patroni/config", "/etc/patroni/patroni", "/etc/pa
 """Beside the data directory, and where the packages and Spilo have it."""
 _FILE = """SELECT text, current_setting('data_directory') AS data
     FROM unnest(ARRAY['.yml', '.yaml']) ending, pg_read_file(%s || ending, 0, 1000000, true) text WHERE text <> ''"""
+"""Returns the file at a path without its ending, and the server's data directory."""
 _FUNCTIONS = [
     "pg_ls_dir(text, boolean, boolean)",
     "pg_stat_file(text, boolean)",
     "pg_read_binary_file(text)",
     "pg_read_binary_file(text, bigint, bigint, boolean)",
 ]
+"""The functions that the user of pg_rewind must be allowed to call."""
 _ROLE = """SELECT ARRAY(SELECT name FROM unnest(%s::text[]) name WHERE NOT has_function_privilege(oid, name, 'execute'))
     AS denied FROM pg_roles WHERE rolname = %s AND rolcanlogin"""
+"""Returns those of them that a role may not call; no row if it cannot log in."""
 
 
 @dataclass(frozen=True)
 class Rewind:
-    """The file's settings, which overrule the dynamic ones. None of its secrets is kept."""
+    """What a patroni.yml says. None of its secrets is kept."""
 
     settings: Row = field(default_factory=dict)
+    """Its settings about rewinding and copying, which overrule the dynamic configuration."""
     user: str = ""
+    """The user of pg_rewind, if it has its own."""
     lacks: str = ""
     """What that user would need."""
     not_understood: tuple[NotUnderstood, ...] = ()
@@ -47,7 +55,7 @@ class Rewind:
 
 
 def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
-    """Return None if the file is not found, or has a form of its own."""
+    """Return what a server's patroni.yml says; None if the file is not found, or has an unexpected form."""
     account, _, password = readings.strongest_account(servers)
     with (
         suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
@@ -57,14 +65,14 @@ def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
             return None
         settings = {key: section[key] for key in (USES_REWIND, COPIES, COPIES_AFTER_FAILURE) if key in section}
         strange = tuple(known.of_patroni(section, server.name))
-        found = Rewind(settings, not_understood=strange, has_callbacks=bool(section.get("callbacks")))
+        result = Rewind(settings, not_understood=strange, has_callbacks=bool(section.get("callbacks")))
         user = section.get("authentication", {}).get("rewind", {}).get("username")
         if not user or section.get("database", "postgres") != "postgres":  # the rights there are not read
-            return found
+            return result
         if not (roles := readings.query_rows(link, _ROLE, _FUNCTIONS, user)):
-            return replace(found, user=user, lacks="a role that may log in")
+            return replace(result, user=user, lacks="a role that may log in")
         denied = ", ".join(roles[0]["denied"])
-        return replace(found, user=user, lacks=denied and f"EXECUTE on {denied}")
+        return replace(result, user=user, lacks=denied and f"EXECUTE on {denied}")
     return None
 
 

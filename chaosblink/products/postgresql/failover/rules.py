@@ -1,4 +1,13 @@
-"""The rules for the six steps of a failover (docs/reference/rules.md)."""
+"""The conformance rules that follow a failover of PostgreSQL step by step, without causing one.
+
+The steps are: notice the failure, choose a standby, promote it, commit on it, let the clients reach it, and let the old
+primary rejoin (docs/reference/rules.md). Most rules pass their question to the cluster's `Manager`, which knows Patroni
+or repmgr.
+
+A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
+work. `servers.each(reader)` calls a reader for every server, and returns the results by name. `Present` notes something
+that must still be there after a fault, and `servers.had` is what was noted before it.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +35,7 @@ from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover.patroni import Patroni
 from chaosblink.products.postgresql.failover.repmgr import Repmgr
 from chaosblink.products.postgresql.failover.takeover import Manager
-from chaosblink.products.postgresql.readings import RELOAD, answering, behind_service, state
+from chaosblink.products.postgresql.readings import RELOAD, answering, behind_service, read_state
 
 KILL = "postgresql-primary-kill"
 _ADMIT = f"add a replication line for that server above any that rejects it, and run {RELOAD} there"
@@ -34,15 +43,15 @@ _ADMIT = f"add a replication line for that server above any that rejects it, and
 
 def manager_of(servers: Servers) -> Manager:
     """Return the manager that has a session on the servers."""
-    found = {its.manager for its in servers.each(state, answering(servers)).values()}
-    return next((kind for kind in (Patroni, Repmgr) if kind.name in found), Manager)(servers)
+    names = {its.manager for its in servers.each(read_state, answering(servers)).values()}
+    return next((kind for kind in (Patroni, Repmgr) if kind.name in names), Manager)(servers)
 
 
 def _with_candidates(servers: Servers) -> Manager:
     """Return the manager for a later step, which is left out if no server can be chosen."""
-    if servers.is_endpoint or not (found := manager_of(servers)).candidates:
+    if servers.is_endpoint or not (failover := manager_of(servers)).candidates:
         raise NotApplicable
-    return found
+    return failover
 
 
 @rule(
@@ -55,11 +64,11 @@ def _with_candidates(servers: Servers) -> Manager:
     step=Step.NOTICE,
 )
 def manager(servers: Servers) -> Found:
-    if (found := manager_of(servers)).name:
-        yield Present(found.name)
+    if (failover := manager_of(servers)).name:
+        yield Present(failover.name)
     elif servers.had:  # it is then reported as gone
         return
-    yield from found.watching()
+    yield from failover.watching()
 
 
 @rule(
@@ -78,6 +87,7 @@ def quorum(servers: Servers) -> Found:
 
 
 def members(servers: Servers) -> Found:
+    """Check that the platform file lists every standby that the manager knows."""
     if servers.is_endpoint or not servers.parts:
         raise NotApplicable
     yield Present("the list of servers")
@@ -101,21 +111,23 @@ def members(servers: Servers) -> Found:
     step=Step.CHOOSE,
 )
 def candidate(servers: Servers) -> Found:
-    if not (found := manager_of(servers)).candidates:
+    if not (failover := manager_of(servers)).candidates:
         servers.need_all_listed()
-        yield from found.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
+        yield from failover.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
         return
     if not servers.component.service.entrances:
         cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
         yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
-    if not found.name:
+    if not failover.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
-    if restoring := [one.name for one in found.candidates if found.state(one).settings.get("restore_command")]:
+    if restoring := [one.name for one in failover.candidates if failover.state(one).settings.get("restore_command")]:
         yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
-    yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
-    if all(map(found.why_slow, found.candidates)):
+    yield Successor(servers.leader.name, tuple(one.name for one in failover.candidates), failover.loses_nothing())
+    if all(map(failover.why_slow, failover.candidates)):
         servers.need_all_listed()
-        yield from (Risk(*why) for one in found.candidates if not found.why_stuck(one) and (why := found.why_slow(one)))
+        yield from (
+            Risk(*why) for one in failover.candidates if not failover.why_stuck(one) and (why := failover.why_slow(one))
+        )
 
 
 @rule(
@@ -128,9 +140,9 @@ def candidate(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    found = _with_candidates(servers)
-    yield from filter(None, map(found.why_stuck, found.candidates))  # it still receives WAL, so it may win
-    yield from found.promotion()
+    failover = _with_candidates(servers)
+    yield from filter(None, map(failover.why_stuck, failover.candidates))  # it still receives WAL, so it may win
+    yield from failover.promotion()
 
 
 @rule(
@@ -156,8 +168,8 @@ def understood(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def spare_standby(servers: Servers) -> Found:
-    found = _with_candidates(servers)
-    return filter(None, map(found.why_commits_hang, found.candidates))
+    failover = _with_candidates(servers)
+    return filter(None, map(failover.why_commits_hang, failover.candidates))
 
 
 @rule(
@@ -170,10 +182,10 @@ def spare_standby(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def writable(servers: Servers) -> Found:
-    found, name = _with_candidates(servers), "default_transaction_read_only"
-    if found.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
-        for one in found.candidates:
-            if (its := found.state(one)).settings[name] == "on":
+    failover, name = _with_candidates(servers), "default_transaction_read_only"
+    if failover.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
+        for one in failover.candidates:
+            if (its := failover.state(one)).settings[name] == "on":
                 yield Finding(f"{name} is on for {one.name}", its.on_command_line(name))
 
 
@@ -187,12 +199,12 @@ def writable(servers: Servers) -> Found:
     step=Step.COMMIT,
 )
 def followers(servers: Servers) -> Found:
-    if len((found := _with_candidates(servers)).standbys) < 2:
+    if len((failover := _with_candidates(servers)).standbys) < 2:
         raise NotApplicable
-    yield from found.following()
-    yield from filter(None, (found.why_stuck(one) for one in found.standbys if one not in found.candidates))
-    for successor in found.candidates:
-        yield from filter(None, (found.why_refused(one, successor) for one in found.standbys if one != successor))
+    yield from failover.following()
+    yield from filter(None, (failover.why_stuck(one) for one in failover.standbys if one not in failover.candidates))
+    for successor in failover.candidates:
+        yield from filter(None, (failover.why_refused(one, successor) for one in failover.standbys if one != successor))
 
 
 @rule(
@@ -209,13 +221,13 @@ def service(servers: Servers) -> Found:
     if servers.is_endpoint or not servers.parts or not entrances:
         raise NotApplicable
     yield Present("the service")
-    if wrong := list(_astray(servers)):
+    if wrong := list(_why_not_at_primary(servers)):
         yield from wrong
     else:
-        yield from _following(servers, entrances)
+        yield from _why_not_following(servers, entrances)
 
 
-def _astray(servers: Servers) -> Found:
+def _why_not_at_primary(servers: Servers) -> Found:
     """Yield why the clients' address does not lead to the primary now."""
     leader = servers.leader
     for reached in servers.read(behind_service, leader):
@@ -227,19 +239,19 @@ def _astray(servers: Servers) -> Found:
             yield f"the service leads to another primary than {leader.name}"
 
 
-def _following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
+def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
     """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
-    leader, found = servers.leader, manager_of(servers)
+    leader, failover = servers.leader, manager_of(servers)
     listed = [one for one in servers.answers if any(is_own_address(one, *each) for each in entrances)]
-    may_move = not found.name  # an unknown manager may take the address along
+    may_move = not failover.name  # an unknown manager may take the address along
     if is_tied_to(leader, entrances) and not may_move:
         fix = "name a proxy that follows the primary, or list every server in `service`"
         yield Finding(f"the service is the address of {leader.name} itself", fix)
     elif len(listed) == len(entrances) > 1:
         with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
-            if lacking := [one.name for one in found.candidates if one not in listed]:
+            if lacking := [one.name for one in failover.candidates if one not in listed]:
                 yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
-    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not found.runs_scripts():
+    elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not failover.runs_scripts():
         fix = (
             "point its `host` at a proxy or a name that follows the primary; "
             "if a program rewrites it, prove that on a test installation, and name this rule in `rules_off`"
@@ -259,6 +271,6 @@ def _following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
     step=Step.REJOIN,
 )
 def rejoin(servers: Servers) -> Found:
-    found = _with_candidates(servers)
-    yield from found.rejoining()
-    yield from filter(None, (found.why_refused(servers.leader, one) for one in found.candidates))
+    failover = _with_candidates(servers)
+    yield from failover.rejoining()
+    yield from filter(None, (failover.why_refused(servers.leader, one) for one in failover.candidates))

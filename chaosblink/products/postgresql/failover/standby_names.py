@@ -1,4 +1,4 @@
-"""What a value of synchronous_standby_names demands."""
+"""Parses PostgreSQL's `synchronous_standby_names`, to tell how many standbys a commit waits for, and which count."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ class StandbyNames:
 
     @classmethod
     def of(cls, setting: str) -> StandbyNames:
+        """Parse a value such as `ANY 2 (a, b, c)`. A bare list of names means that one of them is needed."""
         counted = re.fullmatch(r"(?is)\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*", setting)
         found = re.findall(r'"((?:[^"]|"")*)"|([^\s,]+)', counted[2] if counted else setting)
         names = frozenset((quoted.replace('""', '"') or plain).lower() for quoted, plain in found)

@@ -1,4 +1,9 @@
-"""What any failover manager needs of the servers. Patroni and repmgr add their own tests."""
+"""Predicts a failover of PostgreSQL from the servers' present state, as far as that holds for any failover manager.
+
+The conformance rules in `rules.py` ask a `Manager` one question for each step of a failover. `Patroni` and `Repmgr` are
+subclasses that add their own tests. An answer is a `Finding`: a reason, and an optional fix that is safe in the present
+state. `NotChecked` means that we cannot tell, and `NotApplicable` that the question does not arise.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +20,13 @@ from chaosblink.instances import Instance
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover import known
 from chaosblink.products.postgresql.failover.standby_names import StandbyNames
-from chaosblink.products.postgresql.readings import HBA, IN_TURN, RELOAD, Row, State, application, state
+from chaosblink.products.postgresql.readings import HBA, RELOAD, RESTART_ORDER, Row, State, read_application, read_state
 from chaosblink.products.postgresql.server import why_asynchronous
 
 CAUGHT_UP = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
 _CONFIRMS_S, _REPORTS_S = 2, 15
-"""Seconds within which a standby replies: to new WAL, and with the default wal_receiver_status_interval."""
+"""Seconds within which a healthy standby replies: to new WAL, and otherwise with its regular status."""
 LIMITS = (
     "max_connections",
     "max_prepared_transactions",
@@ -35,7 +40,7 @@ _TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_name", "_time", "_x
 
 
 class Manager:
-    """A manager that cannot be read, such as an operator. It is expected to promote the standby with most WAL."""
+    """A failover manager that we cannot read, such as an operator. It should promote the standby with most WAL."""
 
     name = ""
 
@@ -43,7 +48,8 @@ class Manager:
         self.servers = servers
 
     def state(self, server: Instance) -> State:
-        return self.servers.read(state, server)
+        """Return a server's settings and statistics, which are read only once."""
+        return self.servers.read(read_state, server)
 
     @property
     def standbys(self) -> list[Instance]:
@@ -59,8 +65,8 @@ class Manager:
     def unfit(self) -> dict[Instance, Finding]:
         """Why each follower that cannot be chosen is left out."""
         absent = Finding("is not in service")
-        found = {one: self.objection(one) if one in self.standbys else absent for one in self.servers.followers}
-        return {one: why._replace(why=f"{one.name} {why.why}") for one, why in found.items() if why}
+        objections = {one: self.objection(one) if one in self.standbys else absent for one in self.servers.followers}
+        return {one: why._replace(why=f"{one.name} {why.why}") for one, why in objections.items() if why}
 
     @property
     def candidates(self) -> list[Instance]:
@@ -114,8 +120,8 @@ class Manager:
         replaying = [row["application_name"] for row in self.senders if row["is_standby"]]
         if (surplus := len(replaying) - len(self.servers.followers)) <= 0:
             return []
-        known = {self.name_of(one) for one in self.standbys}
-        return sorted(replaying, key=lambda name: name in known)[:surplus]
+        listed = {self.name_of(one) for one in self.standbys}
+        return sorted(replaying, key=lambda name: name in listed)[:surplus]
 
     def name_of(self, standby: Instance) -> str:
         """Return the application name under which a standby streams."""
@@ -132,13 +138,13 @@ class Manager:
         wanted = StandbyNames.of(self.state(successor).settings[SYNC_STANDBY_NAMES])
         others = [one for one in self.standbys if one != successor] if wanted.needed else []
         left = self.servers.unlisted + (len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others)))
-        if left >= wanted.needed or why_asynchronous(self.servers.read(application, successor)):
+        if left >= wanted.needed or why_asynchronous(self.servers.read(read_application, successor)):
             return None
         return Finding(f"{SYNC_STANDBY_NAMES} of {successor.name} waits for {wanted.needed}, but it would have {left}")
 
     def loses_nothing(self) -> bool:
         """Return whether every commit waits for at least one candidate."""
-        settings = self.servers.read(application, self.servers.leader)
+        settings = self.servers.read(read_application, self.servers.leader)
         wanted = StandbyNames.of(settings[SYNC_STANDBY_NAMES])
         others = [row["application_name"] for row in self.senders if row["sync_state"] not in ("async", "potential")]
         with suppress(NotChecked):
@@ -151,16 +157,16 @@ class Manager:
         """Return how to make commits wait for a standby. It has a command only if one standby may then fail."""
         prompt = [one for one in self.candidates if not self.why_slow(one)]
         streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
-        found = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
-        if len(found) < 2:
+        fit = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
+        if len(fit) < 2:
             needed = "two standbys that keep up, may take over and have plain names"
             return f"first have {needed}, or commits would hang when one is down"
         others = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
-        if shared := [name for name in found if name.lower() in others]:
+        if shared := [name for name in fit if name.lower() in others]:
             return f"first give the archiver or subscriber that streams as {shared[0]} an application_name of its own"
         if restart := self.state(self.servers.leader).on_command_line(SYNC_STANDBY_NAMES):
             return restart
-        listed = ", ".join(f'"{name}"' for name in dict.fromkeys(found))
+        listed = ", ".join(f'"{name}"' for name in dict.fromkeys(fit))
         return (
             "unless a chart or an operator owns the setting, "
             f"run `ALTER SYSTEM SET {SYNC_STANDBY_NAMES} = 'ANY 1 ({listed})';` "
@@ -212,7 +218,7 @@ class Manager:
         return Finding(f"pg_hba.conf of {successor.name} admits no replication from {follower.name}")
 
     def _logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
-        """Return the users and addresses with which a server may come; either is empty where it is not known."""
+        """Return each user and address with which a follower may log in to its new primary; empty where not known."""
         is_primary = follower == self.servers.leader
         with suppress(NotChecked):
             name = self.name_of(successor if is_primary else follower)
@@ -221,22 +227,22 @@ class Manager:
                     return [(row["usename"], row["address"] or "") for row in rows]
                 hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
                 own = [each for each in (*hosts, follower.address) if names.is_address(each)]
-                return [(rows[0]["usename"], "" if ip_address(each).is_loopback else each) for each in own] or [
-                    ("", "")
-                ]
+                if own:
+                    return [(rows[0]["usename"], "" if ip_address(each).is_loopback else each) for each in own]
         return [("", "")]
 
     def without_hints(self) -> Found:
         """Yield a finding if pg_rewind would refuse the primary's data."""
         settings, name = self.state(self.servers.leader).settings, self.servers.leader.name
         if "on" not in (settings["wal_log_hints"], settings["data_checksums"]):
-            fix = f"set wal_log_hints = on everywhere, which needs a restart: {IN_TURN}"
+            fix = f"set wal_log_hints = on everywhere, which needs a restart: {RESTART_ORDER}"
             yield Finding(
                 f"pg_rewind needs wal_log_hints or checksums, and {name} has neither", self.servers.if_healthy(fix)
             )
 
 
 def is_caught_up(sender: Row) -> bool:
+    """Return whether a row of pg_stat_replication shows a standby that streams and is hardly behind."""
     if sender["state"] != "streaming" or sender["lag"] is None:
         return False
     return sender["lag"] <= CAUGHT_UP and not has_stalled(sender)
@@ -252,16 +258,18 @@ def is_loopback(host: str) -> bool:
     return host in ("localhost", "127.0.0.1", "::1", "0.0.0.0") or host.startswith("/")
 
 
-def is_on(server: Instance, host: str) -> bool:
+def runs_on(server: Instance, host: str) -> bool:
+    """Return whether a host's name or address is that of a server."""
     return server.is_at(host) or (not names.is_address(host) and server.address in names.addresses(host))
 
 
 def dies_with(servers: Servers, server: Instance, host: str) -> bool:
     """Return whether a host is a server's machine. If all servers share one, only processes can fail."""
-    return is_on(server, host) and not all(is_on(one, host) for one in servers.answers)
+    return runs_on(server, host) and not all(runs_on(one, host) for one in servers.answers)
 
 
 def leads_elsewhere(host: str, port: int, server: Instance, its: State, follower: Instance) -> bool:
+    """Return whether the address that is announced for a server would lead a follower to something else."""
     if is_loopback(host) and server.address != follower.address:
         return True
     return host == server.address and port not in (server.port, int(its.settings["port"]))

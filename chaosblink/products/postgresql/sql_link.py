@@ -1,0 +1,107 @@
+"""The connection over which we ask one PostgreSQL server or pooler for its state, up to 20 times a second.
+
+The connection is kept between queries. A query that misses its deadline is abandoned by cutting the connection, and a
+budget (`budget.py`) keeps such connections from piling up at a server that hangs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import psycopg
+
+from chaosblink.components import names
+from chaosblink.components.questions import Known, Link
+from chaosblink.instances import Instance, entrances
+from chaosblink.products.postgresql.budget import Budgets
+from chaosblink.products.postgresql.libpq import (
+    REFUSALS,
+    Connection,
+    account_of,
+    connect_async,
+    cut,
+    for_service,
+    parameters,
+    renew_account,
+    with_addresses,
+)
+
+_UNANSWERED = 3
+"""The most questions that one process leaves waiting at a server or pooler."""
+
+
+def _has_moved(info: psycopg.ConnectionInfo) -> bool:
+    """Return whether the name that a connection was made to now has another address."""
+    by_name = info.hostaddr and not names.is_address(info.host)
+    return bool(by_name) and info.hostaddr not in names.addresses(info.host)
+
+
+class SqlLink(Link):
+    """One query after the other on a kept connection."""
+
+    def __init__(self, query: bytes, fallback: bytes, instance: Instance, known: Known) -> None:
+        self._query, self._fallback = query, fallback
+        names.prepare(*(host for host, _ in entrances(instance.address)))
+        if service := known.services.get(instance.component):
+            account = account_of(service)
+            own = for_service(service, instance.address, instance.port)
+        else:
+            account, own = ("chaos", "chaos", known.secret("chaos-password")), {}
+        self._parameters = parameters(instance.address, instance.port, *account) | own
+        self._password_file = service.files.get("password", "") if service else ""
+        self._budgets = Budgets("questions", _UNANSWERED, counts=False)
+        self._link: Connection | None = None
+        self._login: asyncio.Task[Connection] | None = None
+
+    async def reply(self) -> list[dict[str, Any]]:
+        """Run the query and return its rows; psycopg.Error when there is no answer."""
+        is_named = not names.is_address(self._parameters["host"])
+        if is_named and self._link and not self._link.closed and _has_moved(self._link.info):
+            await self.close()
+        if self._link is None or self._link.closed:
+            # A slow login goes on for the next question, because a busy server would have to start another process.
+            if self._login is None or self._login.done():
+                self._login = asyncio.create_task(self._log_in())
+                self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+            self._link = await asyncio.shield(self._login)
+        connection = self._link
+        self.abort = lambda: self._abandon(connection)
+        try:
+            try:
+                cursor = await connection.execute(self._query)
+            except REFUSALS:
+                if not self._fallback:
+                    raise
+                self._query = self._fallback
+                cursor = await connection.execute(self._query)
+            columns = [column.name for column in cursor.description or []]
+            return [dict(zip(columns, row, strict=True)) for row in await cursor.fetchall()]
+        finally:
+            self.abort = None
+
+    def _abandon(self, asked: Connection) -> None:
+        self._budgets.of(asked).abandon(asked)
+        cut(asked)
+
+    async def _log_in(self) -> Connection:
+        try:
+            self._link = await self._budgets.connect(connect_async, with_addresses(self._parameters))
+        except psycopg.OperationalError as error:
+            if not renew_account(self._parameters, self._password_file, self._parameters, error):
+                raise
+            return await self._log_in()
+        return self._link
+
+    async def close(self) -> None:
+        """Close the kept connection, or give up the login."""
+        if self._login is not None:
+            self._login.cancel()
+            self._login = None
+        if (link := self._link) is not None:
+            self._link = None
+            if link.lock.locked():
+                cut(link)
+            # A query must leave the event loop first. The budget's copy of its socket would keep waking that forever.
+            async with link.lock:
+                await link.close()

@@ -1,0 +1,101 @@
+"""Reads the configuration of a Vault or OpenBao server from rendered manifests, for `chart_rules.py`.
+
+The configuration is HCL or JSON, in a mounted file or a variable. It consists of blocks with a type, such as
+`storage "raft" { ... }`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any
+
+from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at
+from chaosblink.conformance.charts.release import Container
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartRelease,
+    Undecided,
+)
+
+_REPEATABLE = re.compile(r'(?<![\w"])"?(listener|seal)"?[ \t]+"?(\w+)"?(?=\s*\{)')
+"""The beginning of a block of which a configuration may have several of one type."""
+_LONGEST = 100_000
+"""The characters of the longest configuration that is parsed."""
+
+
+@lru_cache(maxsize=64)
+def parse_config(content: str) -> dict[str, Any] | None:
+    """Return a configuration in HCL 1 or JSON; None if it is invalid."""
+    import hcl
+
+    # The library keeps only the last of two blocks with the same type, so each gets a suffix.
+    content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
+    with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
+        return mapping_at(hcl.loads(content))
+    return None
+
+
+def config_texts(server: Container) -> list[str]:
+    """Return the files and variables that hold a server's configuration."""
+    found = [content for path, content in server.readable.items() if re.search(r"\.(hcl|json)$", path)]
+    found.append(server.variable("(VAULT|BAO)_LOCAL_CONFIG"))
+    return [one for one in found if one and len(one) < _LONGEST and not re.search(r'(?m)^path "', one)]
+
+
+def blocks_under(data: Any, key: str) -> list[dict[str, Any]]:
+    """Return the blocks under a key. They are a list only if there are several."""
+    return mappings_at(data, key) or ([mapping_at(data, key)] if key in mapping_at(data) else [])
+
+
+def blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
+    """Return the type and the settings of each block such as `listener "tcp"`."""
+    found = [block for content in config_texts(server) for block in blocks_under(parse_config(content), key)]
+    return [
+        (str(kind).partition("#")[0], one) for block in found for kind in block for one in blocks_under(block, kind)
+    ]
+
+
+def storage_of(server: Container) -> tuple[str, dict[str, Any]]:
+    """Return the storage's type and settings; no type if the manifests do not show it."""
+    if "-dev" in " ".join(server.words).split():
+        return "inmem", {}
+    return (blocks(server, "storage") or blocks(server, "backend") or [("", {})])[-1]
+
+
+def listeners_of(server: Container) -> list[tuple[str, str]]:
+    """Return the scheme and address of each TCP listener; none if a sidecar or unseen settings may add another."""
+    if server.unseen or any(box.ports for box in server.workload.containers if box is not server):
+        return []
+    found = [one for kind, one in blocks(server, "listener") if kind == "tcp"]
+    return [("http" if is_on(one, "tls_disable") else "https", text_at(one, "address")) for one in found]
+
+
+def is_on(settings: dict[str, Any], key: str) -> bool:
+    return text_at(settings, key).lower() in ("1", "true")
+
+
+def states_that_fail(server: Container, probe: str) -> list[str]:
+    """Return the states of a running server in which a probe fails."""
+    command = " ".join(map(str, list_at(server.spec, probe, "exec", "command")))
+    if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
+        return ["uninitialised", "sealed"]
+    path = text_at(server.spec, probe, "httpGet", "path")
+    cures = {"uninitialised": "uninitcode=2", "sealed": "sealedcode=2", "a standby": "standby(ok=[1tT]|code=2)"}
+    return [state for state, cure in cures.items() if "sys/health" in path and not re.search(f"[?&]{cure}", path)]
+
+
+def has_seal(server: Container) -> bool:
+    """Return whether a server unseals itself."""
+    is_written = any(kind != "shamir" and not is_on(one, "disabled") for kind, one in blocks(server, "seal"))
+    return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
+
+
+def vault_servers(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
+    """Yield each Vault container, with `Undecided` if the manifests do not show its storage, or else `HOLDS`."""
+    for server in release.of_kind("vault"):
+        is_invalid = any(parse_config(one) is None for one in config_texts(server))
+        source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
+        yield server, HOLDS if storage_of(server)[0] else Undecided(f"{server} gets its configuration from {source}")
