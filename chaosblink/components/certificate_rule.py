@@ -75,13 +75,13 @@ def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None
 def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
     if servers.is_endpoint:  # its provider renews it
         raise NotApplicable
-    asked = [one for one, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
+    asked = [server for server, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
     certificates = {name: pair for name, pair in replace(servers, answers={}).each(reader, asked).items() if pair}
     if not certificates and not servers.gaps:
         raise NotApplicable
     for name, (own, issuer) in certificates.items():
         # A short life is deliberate only if the other servers have it too.
-        usual = max(_life(each.own) for each in certificates.values() if each.own.issuer == own.issuer)
+        usual = max(_life(pair.own) for pair in certificates.values() if pair.own.issuer == own.issuer)
         yield from _if_overdue(f"the certificate of {name}", own, usual)
         if issuer:
             fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"

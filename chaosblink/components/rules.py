@@ -158,7 +158,9 @@ class Servers:
 
     @property
     def leaders(self) -> list[Instance]:
-        return [one for one, answer in self.answers.items() if answer.role and answer.role == self.component.leading]
+        return [
+            server for server, answer in self.answers.items() if answer.role and answer.role == self.component.leading
+        ]
 
     @property
     def leader(self) -> Instance:
@@ -171,7 +173,7 @@ class Servers:
     def followers(self) -> list[Instance]:
         """All servers but the leader; behind an endpoint, the rule is not checked."""
         self.need_single_servers()
-        return [one for one in self.answers if one != self.leader]
+        return [server for server in self.answers if server != self.leader]
 
     @property
     def is_healthy(self) -> bool:
@@ -207,7 +209,7 @@ class Servers:
     def each(self, reader: Reader[T], servers: Iterable[Instance] | None = None) -> dict[str, T]:
         """Ask these servers, by default all, at the same time. Return the answers by name, and note the `gaps`."""
         asked, found = list(self.answers if servers is None else servers), {}
-        for server in (one for one in asked if one not in self.answers or self.answers[one].role):
+        for server in (server for server in asked if server not in self.answers or self.answers[server].role):
             self._calls.start(self._calls.fairly, reader, self.component, server)
         for server in asked:
             try:

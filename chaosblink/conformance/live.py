@@ -62,12 +62,12 @@ def rules_of(kind: type[Server]) -> list[Rule]:
     for name, source in (*own.items(), *plugins.every("rules").items()):
         members = vars(source).values() if isinstance(source, ModuleType) else [source]
         rules = [each for each in members if isinstance(each, Rule)]
-        if not rules or any(each.component not in components.KNOWN for each in rules):
+        if not rules or any(rule.component not in components.KNOWN for rule in rules):
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
-        collected += [each for each in rules if each.component == kind.name]
-    if own and discovery_of(kind.name) and all(each.name != f"{kind.name}-members" for each in collected):
+        collected += [rule for rule in rules if rule.component == kind.name]
+    if own and discovery_of(kind.name) and all(rule.name != f"{kind.name}-members" for rule in collected):
         collected.append(members_rule(kind.name, kind.title, in_service_rule(kind).experiment))
-    return list({each.name: each for each in collected}.values())
+    return list({rule.name: rule for rule in collected}.values())
 
 
 def apply_rules(
@@ -78,10 +78,10 @@ def apply_rules(
     Whatever was `present` in the results from `before` a fault must still be there.
     """
     deployed = [components.of(target, name) for name in target.components() if kinds is None or name in kinds]
-    rules = [(each, component) for component in deployed for each in rules_of(type(component))]
-    off: Mapping[str, str] = {name: why for each in deployed for name, why in each.rules_off.items()}
+    rules = [(rule, component) for component in deployed for rule in rules_of(type(component))]
+    off: Mapping[str, str] = {name: why for component in deployed for name, why in component.rules_off.items()}
     off = {**off, **target.settings.get(RULES_OFF, {})}
-    had = {each.rule: each.present for each in before}
+    had = {result.rule: result.present for result in before}
     importlib.import_module("chaosblink.components.asking")  # so that loading it does not count as a server's time
     target.services()
     calls = SharedCalls(within_s)
@@ -100,7 +100,7 @@ def apply_rules(
         except Exception as error:  # a plug-in's component may raise anything
             results.append(plain_result(rule, UNKNOWN, one_line(error)))
     followed = {components.store_for(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
-    return [_with_store(each, followed) for each in results if each]
+    return [_with_store(result, followed) for result in results if result]
 
 
 def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
@@ -117,9 +117,9 @@ def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
 
 def _roles(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
-    asked = {one: calls.start(_answer_and_cluster, component, one, calls) for one in component.instances()}
+    asked = {server: calls.start(_answer_and_cluster, component, server, calls) for server in component.instances()}
     sets = component.by_set(list(asked)).values()
-    return [_of_one_cluster({one: asked[one].result() for one in members}) for members in sets]
+    return [_of_one_cluster({server: asked[server].result() for server in members}) for members in sets]
 
 
 def _answer_and_cluster(component: Server, server: Instance, calls: SharedCalls) -> _Reply:

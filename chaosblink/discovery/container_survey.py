@@ -113,7 +113,11 @@ class RunningContainer:
         for kind in (suspected := self._suspected()):
             for port in self._ports_for(kind) if kind not in answered else ():
                 answer = self.ask(port, kind, self)
-                if answer and answer.own_port in (0, port) and port not in {each.port for each in answered.values()}:
+                if (
+                    answer
+                    and answer.own_port in (0, port)
+                    and port not in {server.port for server in answered.values()}
+                ):
                     answered.setdefault(answer.kind, ContainerServer(self, port, answer))
                 if kind in answered:
                     break

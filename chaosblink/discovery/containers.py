@@ -41,21 +41,32 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
     with Shell(Host.of(place)) as shell:
         chosen = [*(_of_project(shell, place["engine"], project) if project else ()), *names]
         inspected = engine.inspect(shell, place["engine"], list(dict.fromkeys(chosen)))
-        everything = sorted((RunningContainer(each, shell, place) for each in inspected), key=lambda each: each.name)
-        by_kind, left_out = _clusters([member for each in everything for member in each.members()])
+        everything = sorted(
+            (RunningContainer(each, shell, place) for each in inspected), key=lambda container: container.name
+        )
+        by_kind, left_out = _clusters([member for container in everything for member in container.members()])
         if not by_kind:
-            refuse(f"{each.container.name}: {each.told.unsupported}" for each in left_out[:1] if each.told.unsupported)
-            known, seen = ", ".join(components.describable()), ", ".join(each.name for each in everything)
+            refuse(
+                f"{server.container.name}: {server.told.unsupported}"
+                for server in left_out[:1]
+                if server.told.unsupported
+            )
+            known, seen = ", ".join(components.describable()), ", ".join(container.name for container in everything)
             raise PlatformError(f"none of {seen} is one of {known}; write the file as in docs/guides/your-servers.md")
         named = {member.container for members in by_kind.values() for member in members}
-        others = [each for each in everything if each not in named]
+        others = [container for container in everything if container not in named]
         for kind in by_kind:
             lines += [f"{kind}:", *(f"  {line}" for line in _entry(kind, by_kind, others, keys))]
     lines += [
-        _comment(f"{one.container.name} is left out: {one.told.unsupported or one.told.outsider}") for one in left_out
+        _comment(f"{server.container.name} is left out: {server.told.unsupported or server.told.outsider}")
+        for server in left_out
     ]
-    stores = {one.container for one in left_out if one.told.cluster or one.told.unsupported or one.told.lacks}
-    lines += server_proposals.of_containers([each.inspected for each in others if each not in stores], by_kind, keys)
+    stores = {
+        server.container for server in left_out if server.told.cluster or server.told.unsupported or server.told.lacks
+    }
+    lines += server_proposals.of_containers(
+        [container.inspected for container in others if container not in stores], by_kind, keys
+    )
     return "\n".join(lines)
 
 
@@ -88,20 +99,25 @@ def _clusters(members: list[ContainerServer]) -> tuple[ByKind, list[ContainerSer
     """Return the largest cluster of each kind, and the servers that say that they are not in it."""
     by_kind: ByKind = {}
     left_out = []
-    kinds = {each.told.kind for each in members}
+    kinds = {server.told.kind for server in members}
     for kind in sorted(kinds, key=lambda kind: (components.store_for(kind) != kind, kind)):  # stores come first
-        signs, chosen = components.KNOWN[kind].signs(), {name: [one.told for one in by_kind[name]] for name in by_kind}
-        alike = [each for each in members if each.told.kind == kind]
-        alike = [each._replace(told=signs.among(_with_a_peers_account(each, alike).told, chosen)) for each in alike]
-        sizes = Counter(each.told.cluster for each in alike if each.told.cluster)
-        for each in alike:
-            if each.told.cluster and each.told.cluster != sizes.most_common(1)[0][0]:
+        signs, chosen = (
+            components.KNOWN[kind].signs(),
+            {name: [server.told for server in by_kind[name]] for name in by_kind},
+        )
+        alike = [server for server in members if server.told.kind == kind]
+        alike = [
+            server._replace(told=signs.among(_with_a_peers_account(server, alike).told, chosen)) for server in alike
+        ]
+        sizes = Counter(server.told.cluster for server in alike if server.told.cluster)
+        for server in alike:
+            if server.told.cluster and server.told.cluster != sizes.most_common(1)[0][0]:
                 why = f"it says that it is in another {kind} cluster; describe that one with --container"
-                left_out.append(each._replace(told=replace(each.told, outsider=why)))
-            elif each.told.unsupported or each.told.outsider:
-                left_out.append(each)
+                left_out.append(server._replace(told=replace(server.told, outsider=why)))
+            elif server.told.unsupported or server.told.outsider:
+                left_out.append(server)
             else:
-                by_kind.setdefault(kind, []).append(each)
+                by_kind.setdefault(kind, []).append(server)
     return by_kind, left_out
 
 
@@ -110,7 +126,11 @@ def _with_a_peers_account(member: ContainerServer, alike: list[ContainerServer])
 
     A follower often gets its accounts with its leader's data.
     """
-    peers = {each.told.cluster: each.container for each in reversed(alike) if each.told.account and each.told.cluster}
+    peers = {
+        server.told.cluster: server.container
+        for server in reversed(alike)
+        if server.told.account and server.told.cluster
+    }
     if member.told.cluster or "password" not in member.told.lacks or not peers:
         return member
     for peer in peers.values():
@@ -127,10 +147,12 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
     """
     members, server = by_kind[kind], components.KNOWN[kind]
     first, signs, entry = members[0], server.signs(), components.entry_of(kind)
-    yield f"containers: [{', '.join(_text(each.container.name) for each in members)}]"
+    yield f"containers: [{', '.join(_text(server.container.name) for server in members)}]"
     yield from (_line(key, _text(value)) for key, value in keys.items())
-    if len({each.port for each in members}) > 1:
-        yield _line("port", "{" + ", ".join(f"{_text(each.container.name)}: {each.port}" for each in members) + "}")
+    if len({server.port for server in members}) > 1:
+        yield _line(
+            "port", "{" + ", ".join(f"{_text(server.container.name)}: {server.port}" for server in members) + "}"
+        )
     elif first.port != server.port:
         yield _line("port", str(first.port))
     hosts, comment = _service(members, others) if entry.has_service else ([], "")
@@ -161,8 +183,8 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
         yield _comment(
             f"It cannot be tested without its {server.elected_by}. Add: {server.elected_by}: {{containers: [...]}}"
         )
-    yield from dict.fromkeys(_comment(each.told.line) for each in members if each.told.line)
-    yield from (_comment(f"{each.container.name}: {each.told.note}") for each in members if each.told.note)
+    yield from dict.fromkeys(_comment(server.told.line) for server in members if server.told.line)
+    yield from (_comment(f"{server.container.name}: {server.told.note}") for server in members if server.told.note)
 
 
 def _account(first: ContainerServer, has: dict[str, str]) -> tuple[dict[str, str], str]:
@@ -191,7 +213,7 @@ def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[st
 
     `deciding` are the servers that start a failover. If they do not tell, `default` has their installer's usual wait.
     """
-    slowest = max((each.told for each in deciding), key=lambda each: each.waits_s)
+    slowest = max((server.told for server in deciding), key=lambda report: report.waits_s)
     waits_s = slowest.waits_s or int(default.value)
     if slowest.waits_s:
         why = f"{slowest.waiter or components.KNOWN[slowest.kind].title} waits {waits_s} s before a failover"
@@ -207,9 +229,14 @@ def _service(members: list[ContainerServer], others: list[RunningContainer]) -> 
     """Return a proxy's port that leads to the leader, or else the address of every server; and a comment."""
     first, signs = members[0], components.KNOWN[members[0].told.kind].signs()
     usual = (first.port, *signs.pooler_ports)
-    offers = [(each, port) for each in others if each.passes_on for port in each.listening or each.ports]
+    offers = [
+        (container, port)
+        for container in others
+        if container.passes_on
+        for port in container.listening or container.ports
+    ]
     offers.sort(key=lambda offer: (offer[1] not in usual, not engine.published(offer[0].inspected, offer[1])))
-    owner = next((each for each in members if each.told.account), first)
+    owner = next((server for server in members if server.told.account), first)
     guess = None
     for proxy, port in offers:
         if not (place := proxy.reached_at(port)):
@@ -217,11 +244,11 @@ def _service(members: list[ContainerServer], others: list[RunningContainer]) -> 
         answer = proxy.ask(port, first.told.kind, owner.container) if owner.told.cluster else None
         if answer and answer.cluster == owner.told.cluster:
             again = (proxy.ask(port, first.told.kind, owner.container) for _ in range(ASKED_THROUGH_PROXY - 1))
-            if answer.leads and all(each and each.leads for each in again):
+            if answer.leads and all(report and report.leads for report in again):
                 return [authority(*place)], proxy.name
         elif not (answer and answer.cluster) and (port in usual or not owner.told.cluster):
             guess = guess or ([authority(*place)], f"a guess: port {port} of {proxy.name} must lead to the leader")
-    places = [each.container.reached_at(each.port) or (each.container.name, each.port) for each in members]
+    places = [server.container.reached_at(server.port) or (server.container.name, server.port) for server in members]
     comment = "no proxy was found; if your applications use one, name that" if len(places) > 1 else ""
     return guess or ([authority(*each) for each in places], comment)
 

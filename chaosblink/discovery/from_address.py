@@ -47,7 +47,9 @@ def clusters(address: str) -> list[Cluster]:
         answers = [pool.submit(_behind_each_host, product, url) for product, url in readings]
     for answer in answers:
         if not isinstance(answer.exception(), ConnectionError):
-            return [replace(each, lone_server=_lone_server(readings[0][1].hosts, each)) for each in answer.result()]
+            return [
+                replace(cluster, lone_server=_lone_server(readings[0][1].hosts, cluster)) for cluster in answer.result()
+            ]
     reasons = ", and ".join(str(answer.exception()) for answer in answers)
     step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
     step = "use the name that is in its certificate" if "mismatch" in reasons else step
@@ -60,18 +62,18 @@ def _behind_each_host(product: ProductDiscovery, url: Url) -> list[Cluster]:
     The later hosts wait for the first answer, because each refusal of a stale password may help to lock the account.
     """
     distinct = product.clusters(url)
-    later = [] if all(each.error for each in distinct) else range(1, len(url.hosts))
+    later = [] if all(cluster.error for cluster in distinct) else range(1, len(url.hosts))
     with ThreadPoolExecutor() as pool:
         others = [pool.submit(product.clusters, replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]])) for n in later]
-    for cluster in (each for answer in others if not answer.exception() for each in answer.result()):
+    for cluster in (cluster for answer in others if not answer.exception() for cluster in answer.result()):
         if not any(_is_the_same(each, cluster) for each in distinct):
             distinct.append(cluster)
     return distinct
 
 
-def _is_the_same(one: Cluster, other: Cluster) -> bool:
+def _is_the_same(cluster: Cluster, other: Cluster) -> bool:
     """Return whether two searches have found one cluster: it has the same name, and shares a server."""
-    return one.name == other.name and bool(one.error or other.error or _addresses(one) & _addresses(other))
+    return cluster.name == other.name and bool(cluster.error or other.error or _addresses(cluster) & _addresses(other))
 
 
 def _addresses(cluster: Cluster) -> set[str]:
@@ -118,7 +120,7 @@ def _candidates(address: str) -> list[tuple[ProductDiscovery, Url]]:
         return urls.read_url(type("Address", (Entry,), {"schemes": schemes}), address, ".")
 
     try:
-        url = read({scheme: port for each in products for scheme, port in each.SCHEMES.items()})
+        url = read({scheme: port for discovery in products for scheme, port in discovery.SCHEMES.items()})
     except ValueError as error:
         raise PlatformError(str(error)) from None
-    return [(each, url) for each in products if url.scheme in each.SCHEMES]
+    return [(discovery, url) for discovery in products if url.scheme in discovery.SCHEMES]

@@ -109,7 +109,7 @@ def _pair_off(members: list[Member], listed: list[Instance], answering: list[Ins
     """Pair each member with one listed server, and return the rest. Prefer equal names, then answering servers."""
     unlisted, unmatched = [], list(listed)
     listed_names = {server.name for server in listed}
-    for member in sorted(members, key=lambda each: each.name not in listed_names):
+    for member in sorted(members, key=lambda member: member.name not in listed_names):
         if fitting := [server for server in unmatched if member.is_listed_as(server)]:
             unmatched.remove(min(fitting, key=lambda server: (server.name != member.name, server not in answering)))
         else:
@@ -166,8 +166,10 @@ def runs_here(program: str, asked: Member) -> bool:
 
 def located(announced: Iterable[Member], asked: Member, is_here: bool) -> list[Member]:
     """Return the members that a server has named, at their addresses from here; PlatformError if one has none."""
-    translated = {each: each._replace(host=seen_from_here(each.host, asked.host, is_here)) for each in announced}
-    if unreachable := [each for each, here in translated.items() if not here.host]:
+    translated = {
+        member: member._replace(host=seen_from_here(member.host, asked.host, is_here)) for member in announced
+    }
+    if unreachable := [member for member, here in translated.items() if not here.host]:
         why = f"{asked} is a tunnel or a proxy, so {unreachable[0]} may be on another machine, and got no password"
         raise PlatformError(f"{why}; run this on that machine with a server's own port, or write a platform file")
     return list(translated.values())
@@ -195,7 +197,7 @@ def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
         is_named = host == "localhost" or member.name in (host, host.partition(".")[0])
         return bool((_addresses(host) if is_named else {host}) & {member.host, *_addresses(member.host)})
 
-    return any(port == each.port and is_its(each) for each in members)
+    return any(port == member.port and is_its(member) for member in members)
 
 
 def is_own_address(server: Instance, host: str, port: int) -> bool:
@@ -212,13 +214,15 @@ def is_tied_to(server: Instance, entrances: Sequence[tuple[str, int]]) -> bool:
 def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
     """Return the key `machines` of an entry, or `processes` if all are local, with a unique name for each member."""
     distinct = list(dict.fromkeys(members))
-    uses, listed = Counter(each.name or each.host for each in distinct), dict[str, str]()
+    uses, listed = Counter(member.name or member.host for member in distinct), dict[str, str]()
     for name, host, port in distinct:
         unique = (name or host) if uses[name or host] == 1 else f"{host}-{port}"
         plain = re.sub(r"(?a)^\W|[^\w.-]", "_", unique)
         listed[f"{plain}-{len(listed)}" if plain in listed else plain] = authority(host, port)
     return {
-        "processes" if all(_is_loopback(each.host) for each in distinct) else "machines": dict(sorted(listed.items()))
+        "processes" if all(_is_loopback(member.host) for member in distinct) else "machines": dict(
+            sorted(listed.items())
+        )
     }
 
 

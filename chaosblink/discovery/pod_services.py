@@ -48,57 +48,57 @@ GUESSES = {
 }
 
 
-def in_front(box: Json) -> bool:
+def in_front(container: Json) -> bool:
     """Return whether a container is a pooler, a proxy or an exporter."""
-    return bool(PROXY_OR_EXPORTER.search(f"{box['name']} {image_name(box.get('image', ''))}"))
+    return bool(PROXY_OR_EXPORTER.search(f"{container['name']} {image_name(container.get('image', ''))}"))
 
 
-def best_service(found: PodGroup) -> tuple[str, str]:
+def best_service(group: PodGroup) -> tuple[str, str]:
     """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
-    if not (ways := _best_first(found)):
+    if not (ways := _best_first(group)):
         return "", ""
     leads, name, port = ways[0]
     note = GUESSES.get(leads, "")
-    if leads == Leads.TO_ALL and found.signs.if_service_leads_to_all and len(found.pods) > 1:
-        note = found.signs.if_service_leads_to_all
+    if leads == Leads.TO_ALL and group.signs.if_service_leads_to_all and len(group.pods) > 1:
+        note = group.signs.if_service_leads_to_all
     elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
         pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
         note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
     return f"{name}:{port}", note
 
 
-def pooler_of(found: PodGroup) -> tuple[Json, list[Json]] | None:
+def pooler_of(group: PodGroup) -> tuple[Json, list[Json]] | None:
     """Return the best Service and its pods, if it leads to a pooler."""
-    ways = _best_first(found)
+    ways = _best_first(group)
     if not ways or ways[0].leads not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
         return None
-    service = next(each for each in found.services if each["metadata"]["name"] == ways[0].service)
-    return service, _reached(service, found)
+    service = next(each for each in group.services if each["metadata"]["name"] == ways[0].service)
+    return service, _reached(service, group)
 
 
-def has_direct_way(found: PodGroup) -> bool:
+def has_direct_way(group: PodGroup) -> bool:
     """Return whether a Service leads to the leader without a pooler."""
-    return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
+    return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(group))
 
 
 def pooler_container(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
     """Return the container of a pooler's pod to which its Service leads, and the port there."""
     wanted = _port(service, pod, ports)
     target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
-    boxes = list(filter(_is_pooler, pod["spec"]["containers"]))
-    for box in boxes:
-        for port in box.get("ports") or []:
+    containers = list(filter(_is_pooler, pod["spec"]["containers"]))
+    for container in containers:
+        for port in container.get("ports") or []:
             if target in (port.get("name"), port["containerPort"]):
-                return box, port["containerPort"]
-    return boxes[0], target if isinstance(target, int) else wanted
+                return container, port["containerPort"]
+    return containers[0], target if isinstance(target, int) else wanted
 
 
-def login_page(found: PodGroup) -> tuple[str, str]:
+def login_page(group: PodGroup) -> tuple[str, str]:
     """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
-    marks, first = found.installer.login_page_selector, found.installer.installation_labels[:1]
-    own = {key: labels(found.pods[0]).get(key) for key in first}.items()
-    pods = [pod for pod in found.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
-    for service in found.services if pods else ():
+    marks, first = group.installer.login_page_selector, group.installer.installation_labels[:1]
+    own = {key: labels(group.pods[0]).get(key) for key in first}.items()
+    pods = [pod for pod in group.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
+    for service in group.services if pods else ():
         has_address = service["spec"].get("clusterIP", "None") not in ("None", "")
         if has_address and selects(service, pods[0]) and (port := _port(service, pods[0], LOGIN_PORTS)):
             names = ", ".join(pod["metadata"]["name"] for pod in pods)
@@ -106,25 +106,25 @@ def login_page(found: PodGroup) -> tuple[str, str]:
     return "", ""
 
 
-def _best_first(found: PodGroup) -> list[_Way]:
-    return sorted(_ways(found), key=lambda way: (way.leads, not WRITES.search(way.service), way.service))
+def _best_first(group: PodGroup) -> list[_Way]:
+    return sorted(_ways(group), key=lambda way: (way.leads, not WRITES.search(way.service), way.service))
 
 
-def _ways(found: PodGroup) -> Iterator[_Way]:
+def _ways(group: PodGroup) -> Iterator[_Way]:
     """Yield each Service with a cluster IP that may take writes for these servers."""
-    for service in found.services:
+    for service in group.services:
         name, spec = service["metadata"]["name"], service["spec"]
         if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
             continue
-        reached = _reached(service, found)
-        own = [pod for pod in reached if pod in found.pods]
+        reached = _reached(service, group)
+        own = [pod for pod in reached if pod in group.pods]
         poolers = [pod for pod in reached if not own and any(map(_is_pooler, pod["spec"]["containers"]))]
-        if own and (port := _port(service, own[0], (found.port,))):
-            yield _Way(_among_servers(service, own, found), name, port)
-        elif poolers and (port := _port(service, poolers[0], found.signs.pooler_ports)):
-            if leads := _pooler(poolers[0], found):
+        if own and (port := _port(service, own[0], (group.port,))):
+            yield _Way(_among_servers(service, own, group), name, port)
+        elif poolers and (port := _port(service, poolers[0], group.signs.pooler_ports)):
+            if leads := _pooler(poolers[0], group):
                 yield _Way(leads, name, port)
-        elif not reached and _related(service, found) and (port := _port(service, found.pods[0], (found.port,))):
+        elif not reached and _related(service, group) and (port := _port(service, group.pods[0], (group.port,))):
             yield _Way(Leads.TO_NO_POD, name, port)
 
 
@@ -133,53 +133,53 @@ def _for_reads(service: Json) -> bool:
     return bool(READS.search(service["metadata"]["name"]) or set(roles) & set(FOLLOWERS))
 
 
-def _is_pooler(box: Json) -> bool:
-    return in_front(box) and "exporter" not in box["name"]
+def _is_pooler(container: Json) -> bool:
+    return in_front(container) and "exporter" not in container["name"]
 
 
-def _reached(service: Json, found: PodGroup) -> list[Json]:
+def _reached(service: Json, group: PodGroup) -> list[Json]:
     """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
-    pods = found.around.pods or found.pods
+    pods = group.around.pods or group.pods
     if service["spec"].get("selector"):
         return [pod for pod in pods if selects(service, pod)]
     name = service["metadata"]["name"]
-    slices = [each for each in found.around.slices if labels(each).get("kubernetes.io/service-name") == name]
+    slices = [each for each in group.around.slices if labels(each).get("kubernetes.io/service-name") == name]
     addresses = {address for each in slices for one in each.get("endpoints") or [] for address in one["addresses"]}
     return [pod for pod in pods if pod["status"].get("podIP") in addresses]
 
 
-def _among_servers(service: Json, reached: list[Json], found: PodGroup) -> Leads:
+def _among_servers(service: Json, reached: list[Json], group: PodGroup) -> Leads:
     """Return whether a Service that has `reached` these servers follows the leader, or leads to one or all."""
     selector = service["spec"].get("selector") or {}
     by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
     if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):
         return Leads.TO_THE_LEADER
-    return Leads.TO_ONE if len(reached) == 1 < len(found.pods) else Leads.TO_ALL
+    return Leads.TO_ONE if len(reached) == 1 < len(group.pods) else Leads.TO_ALL
 
 
-def _pooler(pod: Json, found: PodGroup) -> Leads | None:
+def _pooler(pod: Json, group: PodGroup) -> Leads | None:
     """Return how sure it is that a pooler writes to these servers; None if it does not."""
     if set(labels(pod).values()) & set(FOLLOWERS):
         return None
-    if found.installer.installation_labels and _related(pod, found):
+    if group.installer.installation_labels and _related(pod, group):
         return Leads.TO_THEIR_POOLER
-    belongs_elsewhere = found.installer.installation_labels and set(found.installer.installation_labels) <= set(
+    belongs_elsewhere = group.installer.installation_labels and set(group.installer.installation_labels) <= set(
         labels(pod)
     )
     return None if belongs_elsewhere else Leads.TO_A_POOLER
 
 
-def _related(one: Json, found: PodGroup) -> bool:
+def _related(one: Json, group: PodGroup) -> bool:
     """Return whether a Service or pooler has the labels of these servers' installation."""
     theirs = labels(one) | (one["spec"].get("selector") or {})
-    servers = labels(found.pods[0])
-    keys = found.installer.installation_labels or [key for key in theirs if theirs[key] not in ROLES]
+    servers = labels(group.pods[0])
+    keys = group.installer.installation_labels or [key for key in theirs if theirs[key] not in ROLES]
     return bool(keys) and all(theirs.get(key) == servers.get(key) for key in keys)
 
 
 def _port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:
     """Return the Service's port that leads to one of these ports of a pod; 0 if there is none."""
-    declared = [port for box in pod["spec"]["containers"] for port in box.get("ports") or []]
+    declared = [port for container in pod["spec"]["containers"] for port in container.get("ports") or []]
     named = {port["name"]: port["containerPort"] for port in declared if "name" in port}
     targets = {port["port"]: port.get("targetPort", port["port"]) for port in service["spec"].get("ports") or []}
     exact = [port for port, target in targets.items() if named.get(target, target) in wanted]

@@ -46,10 +46,10 @@ def described(api: Api) -> str:
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
     with_reasons = list(with_reasons_to_omit(all_groups))
-    for each, why in with_reasons:
-        blank, title, *entry = _paragraph(each, why)
-        lines += [blank, title, *_pending(api, each), *entry]
-    taken = {each.kind: each for each, why in with_reasons if not why and each in all_groups}
+    for group, why in with_reasons:
+        blank, title, *entry = _paragraph(group, why)
+        lines += [blank, title, *_pending(api, group), *entry]
+    taken = {group.kind: group for group, why in with_reasons if not why and group in all_groups}
     return "\n".join([*lines, *server_proposals.of_workloads(list(_other_workloads(taken, all_groups)), taken)])
 
 
@@ -61,13 +61,13 @@ def proposed_entry(group: PodGroup) -> dict[str, Any]:
 def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]]:
     """Return a group's entry, and a comment for each of its keys."""
     entry: dict[str, Any] = {"namespace": group.namespace}
-    comments, boxes = {}, group.pods[0]["spec"]["containers"]
-    box = next((each for each in boxes if each["name"] == group.container), boxes[0])
+    comments, containers = {}, group.pods[0]["spec"]["containers"]
+    container = next((each for each in containers if each["name"] == group.container), containers[0])
     entry["selector"], comments["selector"] = group.selector()
     if group.port != components.KNOWN[group.kind].port:
         entry["port"] = group.port
-    if len(boxes) > 1 and [each for each in boxes if group.port in _declared_ports(each)] != [box]:
-        entry["container"] = box["name"]
+    if len(containers) > 1 and [each for each in containers if group.port in _declared_ports(each)] != [container]:
+        entry["container"] = container["name"]
     declared = components.entry_of(group.kind)
     if declared.has_service:
         service, comments["service"] = best_service(group)
@@ -76,7 +76,7 @@ def _entry_and_comments(group: PodGroup) -> tuple[dict[str, Any], dict[str, str]
         return entry, comments
     page, comments["login_service"] = login_page(group)
     entry |= {"login_service": page} if page else {}
-    account, account_comments = accounts.proposal(group, box, entry.get("service", ""))
+    account, account_comments = accounts.proposal(group, container, entry.get("service", ""))
     entry, comments = entry | account, comments | account_comments
     if wait_s := group.installer.failover_wait_s:
         entry["back_within"] = f"{2 * wait_s}s"
@@ -90,50 +90,50 @@ def with_reasons_to_omit(all_groups: list[PodGroup]) -> Iterator[tuple[PodGroup,
     Of several groups of one kind, the one that can best fail over is kept.
     """
     taken: dict[str, PodGroup] = {}
-    for each in sorted(all_groups, key=lambda each: (each.kind, -_can_fail_over(each, all_groups))):
-        yield each, (why := _why_left_out(each, proposed_entry(each), taken, all_groups))
+    for group in sorted(all_groups, key=lambda group: (group.kind, -_can_fail_over(group, all_groups))):
+        yield group, (why := _why_left_out(group, proposed_entry(group), taken, all_groups))
         if not why:
-            taken[each.kind] = each
-            if each.signs.pooler and (pooler := _pooler(each)):
-                optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
+            taken[group.kind] = group
+            if group.signs.pooler and (pooler := _pooler(group)):
+                optional = "your applications may not use it; add it if they do" if has_direct_way(group) else ""
                 yield pooler, optional or _why_left_out(pooler, proposed_entry(pooler), taken, all_groups)
 
 
-def _pending(api: Api, one: PodGroup) -> Iterator[str]:
+def _pending(api: Api, group: PodGroup) -> Iterator[str]:
     """Yield a comment for each pod that has not started. Only its events tell of a volume that cannot be mounted."""
-    for pod in (each for each in one.pods if each["status"]["phase"] == "Pending"):
+    for pod in (each for each in group.pods if each["status"]["phase"] == "Pending"):
         name, _, why = why_not_ready(pod).partition(": ")
         if why == "Pending":
             about = f"involvedObject.uid={pod['metadata'].get('uid')},type=Warning"
-            events = _optional(api, f"{CORE}/namespaces/{one.namespace}/events", fieldSelector=about)
+            events = _optional(api, f"{CORE}/namespaces/{group.namespace}/events", fieldSelector=about)
             why = " ".join(events[-1].get("message", "").split())[:300] if events else "its containers are starting"
         yield f"# {name} is Pending: {why}"
 
 
 def _other_workloads(taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield a name and an entry for each other workload in the namespaces of the described servers."""
-    poolers = [pooler for each in taken.values() if each.signs.pooler and (pooler := _pooler(each))]
-    known = [pod for each in (*all_groups, *poolers) for pod in each.pods]
-    for namespace, near in {each.namespace: each for each in taken.values()}.items():
+    poolers = [pooler for group in taken.values() if group.signs.pooler and (pooler := _pooler(group))]
+    known = [pod for group in (*all_groups, *poolers) for pod in group.pods]
+    for namespace, near in {group.namespace: group for group in taken.values()}.items():
         by_owner = defaultdict(list)
         for pod in (pod for pod in near.around.pods if pod not in known):
             by_owner[_owner(pod)].append(pod)
         for owner, pods in by_owner.items():
             selector, doubt = PodGroup("", 0, owner, pods, near.services, around=near.around).selector()
             if selector and not doubt and not owner.startswith(("Job ", "Node ")):
-                boxes = pods[0]["spec"]["containers"]
-                container = {"container": boxes[0]["name"]} if len(boxes) > 1 else {}
+                containers = pods[0]["spec"]["containers"]
+                container = {"container": containers[0]["name"]} if len(containers) > 1 else {}
                 yield owner.partition(" ")[2], {"namespace": namespace, "selector": selector, **container}
 
 
-def _paragraph(one: PodGroup, left_out: str) -> list[str]:
+def _paragraph(group: PodGroup, left_out: str) -> list[str]:
     """Return the lines of an entry, as comments if there is a reason to leave it out."""
-    entry, notes = _entry_and_comments(one)
-    installer = f" ({one.installer.name})" if one.installer.name else ""
-    text = [f"{one.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
+    entry, notes = _entry_and_comments(group)
+    installer = f" ({group.installer.name})" if group.installer.name else ""
+    text = [f"{group.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
     if left_out:
         text = [f"# {line}" for line in (f"Left out, because {left_out}.", *text)]
-    return ["", f"# {one.owner}{installer}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
+    return ["", f"# {group.owner}{installer}: {', '.join(pod['metadata']['name'] for pod in group.pods)}", *text]
 
 
 def _pooler(servers: PodGroup) -> PodGroup | None:
@@ -141,9 +141,11 @@ def _pooler(servers: PodGroup) -> PodGroup | None:
     if not (behind := pooler_of(servers)):
         return None
     service, pods = behind
-    box, port = pooler_container(service, pods[0], servers.signs.pooler_ports)
+    container, port = pooler_container(service, pods[0], servers.signs.pooler_ports)
     owner = ", ".join(sorted(set(map(_owner, pods))))
-    return PodGroup(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
+    return PodGroup(
+        servers.signs.pooler, port, owner, pods, [service], container=container["name"], around=servers.around
+    )
 
 
 def _lines(key: str, value: Any, note: str) -> list[str]:
@@ -153,34 +155,44 @@ def _lines(key: str, value: Any, note: str) -> list[str]:
     return [f"{first}  # {' '.join(note.split())}" if note else first, *others]
 
 
-def _why_left_out(one: PodGroup, entry: dict[str, Any], taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> str:
+def _why_left_out(
+    group: PodGroup, entry: dict[str, Any], taken: dict[str, PodGroup], all_groups: list[PodGroup]
+) -> str:
     """Return why a group cannot go into the file; empty if it can. `taken` has the groups that are already in."""
-    if one.kind in taken:
-        return f"a file has only one {one.kind}"
-    for watched in (each for each in taken.values() if components.KNOWN[each.kind].elected_by == one.kind):
-        if one not in _electors(watched, all_groups):
+    if group.kind in taken:
+        return f"a file has only one {group.kind}"
+    for watched in (
+        other_group for other_group in taken.values() if components.KNOWN[other_group.kind].elected_by == group.kind
+    ):
+        if group not in _electors(watched, all_groups):
             return f"they watch another {components.KNOWN[watched.kind].title}"
     if not entry["selector"]:
         return "their pods share no label"
-    if components.entry_of(one.kind).has_service and "service" not in entry:
+    if components.entry_of(group.kind).has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
     keys = [*entry, *(["secret"] if files_in_pod(entry) else [])]
-    if missing := [key for key in components.entry_of(one.kind).required() if key not in keys]:
+    if missing := [key for key in components.entry_of(group.kind).required() if key not in keys]:
         return f"you must add {' and '.join(missing)}"
     return ""
 
 
-def _electors(one: PodGroup, all_groups: list[PodGroup]) -> list[PodGroup]:
+def _electors(group: PodGroup, all_groups: list[PodGroup]) -> list[PodGroup]:
     """Return the groups that decide a group's failovers: in the same pods, or else in pods of their own."""
-    kind = components.KNOWN[one.kind].elected_by
-    near = [each for each in all_groups if each.kind == kind and each.namespace == one.namespace]
-    shared = [each.pods for each in all_groups if each.kind == one.kind]
-    return [each for each in near if each.pods == one.pods] or [each for each in near if each.pods not in shared]
+    kind = components.KNOWN[group.kind].elected_by
+    near = [
+        other_group
+        for other_group in all_groups
+        if other_group.kind == kind and other_group.namespace == group.namespace
+    ]
+    shared = [other_group.pods for other_group in all_groups if other_group.kind == group.kind]
+    return [other_group for other_group in near if other_group.pods == group.pods] or [
+        group for group in near if group.pods not in shared
+    ]
 
 
-def _can_fail_over(one: PodGroup, all_groups: list[PodGroup]) -> int:
+def _can_fail_over(group: PodGroup, all_groups: list[PodGroup]) -> int:
     """Return how many of the conditions for a failover these servers meet."""
-    return [len(one.pods) > 1, _electors(one, all_groups) != []].count(True)
+    return [len(group.pods) > 1, _electors(group, all_groups) != []].count(True)
 
 
 def servers(api: Api) -> list[PodGroup]:
@@ -197,8 +209,8 @@ def servers_below(api: Api, root: str) -> list[PodGroup]:
     for pod in api.ask("list pods", f"{root}/pods")["items"]:
         if pod["status"].get("phase") in ("Pending", "Running"):
             pods[pod["metadata"]["namespace"]].append(pod)
-    all_groups = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]
-    return sorted(all_groups, key=lambda each: (each.kind, each.namespace, each.owner))
+    all_groups = [group for place in pods for group in _in_namespace(api, place, pods[place], services[place])]
+    return sorted(all_groups, key=lambda group: (group.kind, group.namespace, group.owner))
 
 
 def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[PodGroup]:
@@ -206,11 +218,12 @@ def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Jso
     # By kind, port, installer and installation: each pod, with its installer and its server's container.
     groups: dict[tuple[str, int, str, str], list[tuple[Json, Installer, str]]] = defaultdict(list)
     known = signs_by_kind()
-    installers = [installer for each in known.values() for installer in each.installers if installer.selector]
+    installers = [installer for signs in known.values() for installer in signs.installers if installer.selector]
     # A Node owns the control plane's pods.
     for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
         installer = next(
-            (each for each in installers if selector_selects(each.selector, labels(pod))), UNKNOWN_INSTALLER
+            (installer for installer in installers if selector_selects(installer.selector, labels(pod))),
+            UNKNOWN_INSTALLER,
         )
         installation = ",".join(labels(pod).get(key, "") for key in installer.installation_labels) or _owner(pod)
         selecting = [each for each in services if selects(each, pod)]
@@ -243,37 +256,39 @@ def _listeners(
     pod: Json, installer: Installer, services: list[Json], known: dict[str, Signs]
 ) -> list[tuple[str, int, str]]:
     """Return the kind, port and container of each server in a pod; `services` select the pod."""
-    boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]
+    containers = [container for container in pod["spec"]["containers"] if not in_front(container)]
     targets = [port.get("targetPort", port["port"]) for each in services for port in each["spec"].get("ports") or []]
-    if installer.kind and boxes:
-        box = next((each for each in boxes if set(installer.ports) & set(_declared_ports(each))), boxes[0])
-        named = [port["containerPort"] for port in box.get("ports") or [] if port.get("name") in targets]
+    if installer.kind and containers:
+        container = next(
+            (each for each in containers if set(installer.ports) & set(_declared_ports(each))), containers[0]
+        )
+        named = [port["containerPort"] for port in container.get("ports") or [] if port.get("name") in targets]
         served = [port for port in installer.ports if port in targets + named]
-        return [(installer.kind, (served or installer.ports)[0], box["name"])]
+        return [(installer.kind, (served or installer.ports)[0], container["name"])]
     by_port = _kinds_by_port(known)
-    by_name = {name: kind for kind, each in known.items() for name in each.port_names}
+    by_name = {name: kind for kind, signs in known.items() for name in signs.port_names}
 
-    def kinds(box: Json) -> dict[str, int]:
+    def kinds(container: Json) -> dict[str, int]:
         """Return the first port of each kind that a container declares."""
-        ports = [(port["containerPort"], port.get("name", "")) for port in reversed(box.get("ports") or [])]
+        ports = [(port["containerPort"], port.get("name", "")) for port in reversed(container.get("ports") or [])]
         return {kind: number for number, name in ports if (kind := by_port.get(number) or by_name.get(name))}
 
-    servers = [box for box in boxes if len(kinds(box)) == 1]  # a proxy has several
-    listeners = [(kind, port, box["name"]) for box in servers for kind, port in kinds(box).items()]
+    servers = [container for container in containers if len(kinds(container)) == 1]  # a proxy has several
+    listeners = [(kind, port, container["name"]) for container in servers for kind, port in kinds(container).items()]
     # A lone container that declares no known port is recognized by the port to which its Service leads.
     reached = set(targets) & set(by_port)
-    if len(boxes) == 1 and len(reached) == 1 and not any(map(kinds, pod["spec"]["containers"])):
-        listeners += [(by_port[port], port, boxes[0]["name"]) for port in reached]
+    if len(containers) == 1 and len(reached) == 1 and not any(map(kinds, pod["spec"]["containers"])):
+        listeners += [(by_port[port], port, containers[0]["name"]) for port in reached]
     return listeners
 
 
 def _kinds_by_port(known: dict[str, Signs]) -> dict[int, str]:
-    return {port: kind for kind, each in known.items() for port in each.ports}
+    return {port: kind for kind, signs in known.items() for port in signs.ports}
 
 
-def _declared_ports(box: Json) -> list[int]:
+def _declared_ports(container: Json) -> list[int]:
     """Return the ports that a container declares."""
-    return [port["containerPort"] for port in box.get("ports") or []]
+    return [port["containerPort"] for port in container.get("ports") or []]
 
 
 def _owner(pod: Json) -> str:

@@ -61,41 +61,62 @@ class Address:
     def servers(self, release: Release) -> list[Container]:
         """Return the server containers that its Service leads to at its port."""
         service = self.found_in(release)
-        boxes = [box for pods in (release.behind(service) if service else ()) for box in pods.containers if box.kind]
+        containers = [
+            container
+            for workload in (release.behind(service) if service else ())
+            for container in workload.containers
+            if container.kind
+        ]
         ports = mappings_at(service.spec, "ports") if service else []
         targets = [as_text(one.get("targetPort", self.port)) for one in ports if int_at(one, "port") == self.port]
         if targets:
-            return [box for box in boxes if {str(box.port), box.ports.get(box.port)} & set(targets)]
-        return [box for box in boxes if box.port == self.port or (not self.port and self.kind in ("", box.kind))]
+            return [
+                container
+                for container in containers
+                if {str(container.port), container.ports.get(container.port)} & set(targets)
+            ]
+        return [
+            container
+            for container in containers
+            if container.port == self.port or (not self.port and self.kind in ("", container.kind))
+        ]
 
 
 def spreads_over(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
     selector = texts_at(service.spec, "selector").items()
-    unfiltered = [pods for pods in release.behind(service) if selector <= pods.labels.items()]
-    return sum(pods.replicas for pods in unfiltered if any(box.kind == kind for box in pods.containers))
+    unfiltered = [workload for workload in release.behind(service) if selector <= workload.labels.items()]
+    return sum(
+        workload.replicas for workload in unfiltered if any(container.kind == kind for container in workload.containers)
+    )
 
 
 def nearest_service(release: Release, address: Address) -> Object | None:
     """Return the Service that a missing one was probably meant to be."""
     services = release.every("Service")
     if same_name := [
-        one for one in services if one.name == address.service or one.name.endswith(f"-{address.service}")
+        resource
+        for resource in services
+        if resource.name == address.service or resource.name.endswith(f"-{address.service}")
     ]:
         return same_name[0]
-    of_its_kind = {box.workload for box in release.of_kind(address.kind)}
+    of_its_kind = {container.workload for container in release.of_kind(address.kind)}
     leading = [
-        one for one in services if of_its_kind & set(release.behind(one)) and one.spec.get("clusterIP") != "None"
+        resource
+        for resource in services
+        if of_its_kind & set(release.behind(resource)) and resource.spec.get("clusterIP") != "None"
     ]
-    return max(leading, key=lambda one: SequenceMatcher(None, one.name, address.service).ratio(), default=None)
+    return max(
+        leading, key=lambda resource: SequenceMatcher(None, resource.name, address.service).ratio(), default=None
+    )
 
 
-def of_workload(pods: Workload, words: Mapping[str, str]) -> list[Address]:
+def of_workload(workload: Workload, words: Mapping[str, str]) -> list[Address]:
     """Return the addresses in the variables, arguments and configuration files of a workload's containers."""
     found = [
-        one
-        for box in pods.all_containers
-        for one in in_settings(dict(_settings(box)), pods.release, pods.namespace, words)
+        address
+        for container in workload.all_containers
+        for address in in_settings(dict(_settings(container)), workload.release, workload.namespace, words)
     ]
     return list(dict.fromkeys(found))
 
@@ -159,19 +180,19 @@ def _place(host: str, release: Release, home: str) -> tuple[str, str, str] | Non
     return None
 
 
-def _settings(box: Container) -> Iterator[tuple[str, str]]:
+def _settings(container: Container) -> Iterator[tuple[str, str]]:
     """Yield a container's settings as keys and values.
 
     One key may occur in several places. So it gets a unique prefix that ends in a zero byte, which is not shown.
     """
-    yield from ((name, value.text) for name, value in box.variables.items() if value.text)
-    command = " ".join(box.words)
+    yield from ((name, value.text) for name, value in container.variables.items() if value.text)
+    command = " ".join(container.words)
     for index, (tool, option, value) in enumerate(_OPTION.findall(command)):
         yield f"{index}\0{option or f'{tool} --host'}", value
     for index, url in enumerate(_URL.finditer(command)):
         yield f"{index}\0its command", url[0]
     yield from _in_lines("", command)
-    for path, value in box.files.items():
+    for path, value in container.files.items():
         file = PurePosixPath(path)
         if value.text and not value.text.startswith("#!") and file.suffix not in (".sh", ".py", ".pl", ".lua", ".sql"):
             yield from _in_file(file.name, value.text)

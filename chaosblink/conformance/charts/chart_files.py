@@ -51,7 +51,7 @@ class ChartFiles:
     def wording(self) -> str:
         """The text of its own and its sub-charts' templates and schemas, which holds no values."""
         own = [self.text(name) for name in self.files if re.match(r"templates/|values\.schema|Chart", name)]
-        return "\n".join([*own, *(one.wording for one in self.children().values())])
+        return "\n".join([*own, *(chart.wording for chart in self.children().values())])
 
     @property
     def dependencies(self) -> list[dict[str, Any]]:
@@ -61,20 +61,20 @@ class ChartFiles:
         """Return its sub-charts by the key of their values."""
         folders: dict[str, dict[str, bytes]] = {}
         for name, content in self.files.items():
-            if found := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
-                folders.setdefault(found[1], {}).update({found[2]: content} if found[2] else _unpacked(content))
-        charts = {text_at(one.data("Chart.yaml"), "name"): one for one in map(ChartFiles, folders.values())}
+            if match := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
+                folders.setdefault(match[1], {}).update({match[2]: content} if match[2] else _unpacked(content))
+        charts = {text_at(chart.data("Chart.yaml"), "name"): chart for chart in map(ChartFiles, folders.values())}
         aliases = {text_at(one, "alias"): text_at(one, "name") for one in self.dependencies if text_at(one, "alias")}
         return charts | {alias: charts[name] for alias, name in aliases.items() if name in charts}
 
     def inherited(self) -> dict[str, Any]:
         """Return the defaults of its sub-charts, each under its key."""
-        return {key: merged(one.inherited(), one.data("values.yaml")) for key, one in self.children().items()}
+        return {key: merged(chart.inherited(), chart.data("values.yaml")) for key, chart in self.children().items()}
 
     def switches(self) -> set[tuple[str, ...]]:
         """Return the paths of the values that Helm itself reads to turn sub-charts on and off."""
         conditions = [path for one in self.dependencies for path in text_at(one, "condition").split(",")]
-        below = {(key, *path) for key, one in self.children().items() for path in one.switches()}
+        below = {(key, *path) for key, chart in self.children().items() for path in chart.switches()}
         return {tuple(path.strip().split(".")) for path in conditions if path} | below
 
 
@@ -86,6 +86,6 @@ def _below(folder: Path) -> list[Path]:
 
 def _unpacked(archive: bytes) -> dict[str, bytes]:
     with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
-        members = {one.name.partition("/")[2]: one for one in packed if one.isfile()}
-        opened = {name: packed.extractfile(one) for name, one in members.items() if _WANTED.search(name)}
+        members = {member.name.partition("/")[2]: member for member in packed if member.isfile()}
+        opened = {name: packed.extractfile(member) for name, member in members.items() if _WANTED.search(name)}
         return {name: file.read() for name, file in opened.items() if file}

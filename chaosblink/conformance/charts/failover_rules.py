@@ -53,8 +53,12 @@ _RUNS_NO_SERVERS = re.compile(
 
 def _replicated_workloads(release: ChartRelease) -> list[Workload]:
     """Return the workloads with several servers. An operator places and protects its own."""
-    found = dict.fromkeys(box.workload for box in release.servers)
-    return [pods for pods in found if pods.replicas > 1 and not pods.operated and pods.object.kind != "DaemonSet"]
+    found = dict.fromkeys(container.workload for container in release.servers)
+    return [
+        workload
+        for workload in found
+        if workload.replicas > 1 and not workload.operated and workload.object.kind != "DaemonSet"
+    ]
 
 
 @chart_rule(
@@ -66,23 +70,31 @@ def _replicated_workloads(release: ChartRelease) -> list[Workload]:
 )
 def stores(release: ChartRelease) -> ChartFindings:
     """Name the databases that no rule can judge, so that a clean result does not hide them."""
-    for one in (one for one in release.foreign if not _RUNS_NO_SERVERS.fullmatch(one.group)):
-        yield Undecided(f"the {one} was not read, because BlinkChaos does not know the operator of {one.group}")
-    unknown = [one for one in release.workloads if one.replicas and not any(box.kind for box in one.containers)]
-    stateful = [one for one in unknown if one.object.kind == "StatefulSet"]
+    for resource in (resource for resource in release.foreign if not _RUNS_NO_SERVERS.fullmatch(resource.group)):
+        yield Undecided(
+            f"the {resource} was not read, because BlinkChaos does not know the operator of {resource.group}"
+        )
+    unknown = [
+        workload
+        for workload in release.workloads
+        if workload.replicas and not any(container.kind for container in workload.containers)
+    ]
+    stateful = [workload for workload in unknown if workload.object.kind == "StatefulSet"]
     images = "|".join([_OTHER_STORES, *(image for product in release.products for image in product.images)])
-    for pods in (one for one in unknown if one.object.kind in ("StatefulSet", "Deployment")):
-        if any(_is_a_store(box, images) for box in pods.containers):
-            yield Undecided(f"{pods} runs a database that BlinkChaos does not know")
-    if names := [one.object.name for one in stateful]:
+    for workload in (workload for workload in unknown if workload.object.kind in ("StatefulSet", "Deployment")):
+        if any(_is_a_store(container, images) for container in workload.containers):
+            yield Undecided(f"{workload} runs a database that BlinkChaos does not know")
+    if names := [workload.object.name for workload in stateful]:
         yield Unexamined(f"the failover of StatefulSet {', '.join(names)}, whose servers BlinkChaos does not know")
 
 
-def _is_a_store(box: Container, images: str) -> bool:
+def _is_a_store(container: Container, images: str) -> bool:
     """Return whether a container has a database's image. In a Deployment, one with another command may be a client."""
-    path = re.sub(r"@.*|:[^/]*$", "", text_at(box.spec, "image")).split("/")
+    path = re.sub(r"@.*|:[^/]*$", "", text_at(container.spec, "image")).split("/")
     is_its_image = any(re.fullmatch(images, "/".join(path[-parts:])) for parts in (1, 2))
-    return is_its_image and (box.workload.object.kind == "StatefulSet" or bool(box.ports) or not box.words)
+    return is_its_image and (
+        container.workload.object.kind == "StatefulSet" or bool(container.ports) or not container.words
+    )
 
 
 @chart_rule(
@@ -93,25 +105,27 @@ def _is_a_store(box: Container, images: str) -> bool:
     fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
 )
 def placement(release: ChartRelease) -> ChartFindings:
-    for pods in _replicated_workloads(release):
-        if not any(_has_peers(box.kind) for box in pods.containers if box.kind):
+    for workload in _replicated_workloads(release):
+        if not any(_has_peers(container.kind) for container in workload.containers if container.kind):
             continue
         yield HOLDS
-        if text_at(pods.spec, "nodeName") or _NODE in mapping_at(pods.spec, "nodeSelector"):
-            yield Violation(f"{pods} puts all {pods.replicas} pods on one node", "select several nodes", about=pods)
-        elif not is_spread(pods):
-            why = f"nothing keeps the {pods.replicas} pods of {pods} apart"
-            yield Violation(why, values=release.repair(pods, "chart-placement"), about=pods)
+        if text_at(workload.spec, "nodeName") or _NODE in mapping_at(workload.spec, "nodeSelector"):
+            yield Violation(
+                f"{workload} puts all {workload.replicas} pods on one node", "select several nodes", about=workload
+            )
+        elif not is_spread(workload):
+            why = f"nothing keeps the {workload.replicas} pods of {workload} apart"
+            yield Violation(why, values=release.repair(workload, "chart-placement"), about=workload)
 
 
-def is_spread(pods: Workload) -> bool:
+def is_spread(workload: Workload) -> bool:
     """Return whether an anti-affinity or a spread constraint selects the workload's own pods."""
-    apart = mapping_at(pods.spec, "affinity", "podAntiAffinity")
+    apart = mapping_at(workload.spec, "affinity", "podAntiAffinity")
     terms = [mapping_at(one, "podAffinityTerm") or one for key in apart for one in mappings_at(apart, key)]
-    return pods.object.kind == "DaemonSet" or any(
-        pods.may_match(mapping_at(one, "labelSelector"))
-        and pods.namespace in (list_at(one, "namespaces") or [pods.namespace])
-        for one in (*terms, *mappings_at(pods.spec, "topologySpreadConstraints"))
+    return workload.object.kind == "DaemonSet" or any(
+        workload.may_match(mapping_at(one, "labelSelector"))
+        and workload.namespace in (list_at(one, "namespaces") or [workload.namespace])
+        for one in (*terms, *mappings_at(workload.spec, "topologySpreadConstraints"))
         if one.get("labelSelector") is not None  # without one, it selects no pod
     )
 
@@ -131,22 +145,26 @@ def _has_peers(kind: str) -> bool:
 )
 def budgets(release: ChartRelease) -> ChartFindings:
     voting = {kind for product in release.products for kind in product.need_a_majority}
-    for pods in _replicated_workloads(release):
+    for workload in _replicated_workloads(release):
         yield HOLDS
-        values = release.repair(pods, "chart-budgets")
-        selecting = pods.selected_by("PodDisruptionBudget", "selector")
+        values = release.repair(workload, "chart-budgets")
+        selecting = workload.selected_by("PodDisruptionBudget", "selector")
         if not selecting:
-            yield Violation(f"{pods} has no disruption budget", values=values, about=pods)
+            yield Violation(f"{workload} has no disruption budget", values=values, about=workload)
             continue
         selector = mapping_at(selecting[0].spec, "selector")
-        neighbours = [one for one in release.workloads if one.namespace == pods.namespace and not one.is_job]
-        covered = sum(one.replicas for one in neighbours if one.may_match(selector))
+        neighbours = [
+            other_workload
+            for other_workload in release.workloads
+            if other_workload.namespace == workload.namespace and not other_workload.is_job
+        ]
+        covered = sum(workload.replicas for workload in neighbours if workload.may_match(selector))
         # Servers that vote need their majority. Of any others, one is enough.
-        votes = any(box.kind in voting for box in pods.containers) and pods.replicas > 2
-        spare = (pods.replicas - 1) // 2 if votes else covered - 1
+        votes = any(container.kind in voting for container in workload.containers) and workload.replicas > 2
+        spare = (workload.replicas - 1) // 2 if votes else covered - 1
         if (evicted := _may_evict(selecting[0], covered)) > spare:
-            why = f"the {selecting[0]} lets {evicted} of the {pods.replicas} pods of {pods} go at once"
-            yield Violation(why, "allow only one unavailable pod", values, pods)
+            why = f"the {selecting[0]} lets {evicted} of the {workload.replicas} pods of {workload} go at once"
+            yield Violation(why, "allow only one unavailable pod", values, workload)
 
 
 def _may_evict(budget: Object, pods: int) -> int:
@@ -169,9 +187,13 @@ def _may_evict(budget: Object, pods: int) -> int:
 def policies(release: ChartRelease) -> ChartFindings:
     for source, target, port in _connections(release) if release.every("NetworkPolicy") else ():
         yield HOLDS
-        for pods, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
-            applying = [one for one in pods.selected_by("NetworkPolicy", "podSelector") if _restricts(one, side)]
-            if applying and not any(_admits(one, side, peer, target, port) for one in applying):
+        for workload, peer, side in ((target.workload, source, "Ingress"), (source, target.workload, "Egress")):
+            applying = [
+                resource
+                for resource in workload.selected_by("NetworkPolicy", "podSelector")
+                if _restricts(resource, side)
+            ]
+            if applying and not any(_admits(resource, side, peer, target, port) for resource in applying):
                 whom = "each other" if source is target.workload else target
                 why = f"the {applying[0]} keeps the pods of {source} from reaching {whom} on port {port}"
                 yield Violation(why, about=target.workload)
@@ -183,24 +205,44 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
     First come those between a store's servers and from their failover managers, then those from clients.
     """
     peer_ports = {kind: ports for product in release.products for kind, ports in product.peer_ports.items()}
-    for kind in dict.fromkeys(box.kind for box in release.servers):
+    for kind in dict.fromkeys(container.kind for container in release.servers):
         elector = components.KNOWN[kind].elected_by
         for servers in release.sets(kind) if _has_peers(kind) else ():
             for target in servers:
-                sources = [box.workload for box in (*servers, *electors_of(release, servers, elector))]
-                for source in (one for one in sources if one is not target.workload or one.replicas > 1):
+                sources = [container.workload for container in (*servers, *electors_of(release, servers, elector))]
+                for source in (
+                    workload for workload in sources if workload is not target.workload or workload.replicas > 1
+                ):
                     yield from ((source, target, port) for port in peer_ports.get(kind, (target.port,)))
     for source, addresses in release.addresses.items():
-        for address in (one for one in addresses if one.is_alone and one.kind):
-            yield from ((source, box, box.port) for box in address.servers(release) if box.workload is not source)
+        for address in (address for address in addresses if address.is_alone and address.kind):
+            yield from (
+                (source, container, container.port)
+                for container in address.servers(release)
+                if container.workload is not source
+            )
 
 
 def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:
     """Return the servers of a kind that decide these servers' failovers: in the same pods, or in pods of their own."""
-    in_namespace = [box for box in release.of_kind(kind) if box.workload.namespace == servers[0].workload.namespace]
-    sidecars = [box for box in in_namespace if any(box.workload is one.workload for one in servers)]
-    standalone = [box for box in in_namespace if all(one.kind in ("", kind) for one in box.workload.containers)]
-    return sidecars or [box for box in standalone if box.workload.object.chart == servers[0].workload.object.chart]
+    in_namespace = [
+        container
+        for container in release.of_kind(kind)
+        if container.workload.namespace == servers[0].workload.namespace
+    ]
+    sidecars = [
+        container
+        for container in in_namespace
+        if any(container.workload is other_container.workload for other_container in servers)
+    ]
+    standalone = [
+        container
+        for container in in_namespace
+        if all(other_container.kind in ("", kind) for other_container in container.workload.containers)
+    ]
+    return sidecars or [
+        container for container in standalone if container.workload.object.chart == servers[0].workload.object.chart
+    ]
 
 
 def _restricts(policy: Object, side: str) -> bool:
@@ -241,13 +283,18 @@ def _is_peer(entry: dict[str, Any], policy: Object, peer: Workload) -> bool:
 
 def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Workload, Violation | None]]:
     """Yield each client of a kind of server, with a violation if its address does not follow the leader."""
-    for pods, addresses in release.addresses.items():
-        if any(box.kind == kind for box in pods.containers) or all(box.is_in_front for box in pods.containers):
+    for workload, addresses in release.addresses.items():
+        if any(container.kind == kind for container in workload.containers) or all(
+            container.is_in_front for container in workload.containers
+        ):
             continue
-        for address in (one for one in addresses if one.is_alone and not _ONLY_READS.search(one.key)):
-            if servers := [box for box in address.servers(release) if box.kind == kind]:
+        for address in (address for address in addresses if address.is_alone and not _ONLY_READS.search(address.key)):
+            if servers := [container for container in address.servers(release) if container.kind == kind]:
                 where = _not_the_leader(release, address, servers[0])
-                yield pods, Violation(f"{pods} connects to {address} ({address.key}), {where}", fix) if where else HOLDS
+                yield (
+                    workload,
+                    Violation(f"{workload} connects to {address} ({address.key}), {where}", fix) if where else HOLDS,
+                )
 
 
 def _not_the_leader(release: ChartRelease, address: Address, server: Container) -> str:

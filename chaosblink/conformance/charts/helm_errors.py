@@ -62,10 +62,10 @@ def _without_values(line: str, source: str, values: Iterable[str]) -> str:
     """Keep Helm's own words, and those of the chart that are in no value. Leave out everything else."""
     known = (set(_words(source)) - set(_words(" ".join(values)))) | set(_HELMS_WORDS)
 
-    def shown(found: re.Match[str]) -> str:
-        expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", found[0])
-        is_place = _PLACE.match(line, found.start(), found.end()) or (expression and expression[1] in source)
-        return found[0] if is_place or known.issuperset(_words(found[0]) or [found[0]]) else LEFT_OUT
+    def shown(match: re.Match[str]) -> str:
+        expression = re.fullmatch(r"<?(\$?(\.\w+){2,})>?:?", match[0])
+        is_place = _PLACE.match(line, match.start(), match.end()) or (expression and expression[1] in source)
+        return match[0] if is_place or known.issuperset(_words(match[0]) or [match[0]]) else LEFT_OUT
 
     return re.sub(rf"({re.escape(LEFT_OUT)} )+(?={re.escape(LEFT_OUT)})", "", re.sub(r"\S+", shown, line[:2000]))[:500]
 

@@ -72,8 +72,13 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
             raise PlatformError(f"the chart does not render: {error}; check its values") from None
         described = ChartFiles.read(renderer.path).data("Chart.yaml")
         archive, values = renderer.archive(), _values_of(renderer)
-    servers = [box for pods in release.workloads if pods.replicas and not pods.is_job for box in pods.containers]
-    images = sorted({text_at(box.spec, "image") for box in servers if not box.workload.operated})
+    servers = [
+        container
+        for workload in release.workloads
+        if workload.replicas and not workload.is_job
+        for container in workload.containers
+    ]
+    images = sorted({text_at(container.spec, "image") for container in servers if not container.workload.operated})
     name, version = text_at(described, "name"), text_at(described, "version")
     signed = signed or {}
     files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))

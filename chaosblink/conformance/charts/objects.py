@@ -159,7 +159,7 @@ def read(source: str) -> list[Object]:
             raise PlatformError(f"{path} is a chart; name it with --chart")
         files = [file for file in sorted(path.rglob("*")) if file.suffix in _SUFFIXES and file.is_file()]
         _check_size(sum(file.stat().st_size for file in files), source)
-        objects = [one for file in files for one in parse(read_text(file), str(file))]
+        objects = [resource for file in files for resource in parse(read_text(file), str(file))]
     else:
         objects = parse(limited_text(path), source)
     if not objects:

@@ -58,7 +58,7 @@ def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
     modules = start_rules, *product_modules(), failover_rules, values
     rendered = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
-    return [_renders, *sorted(rendered.values(), key=lambda one: (START, FAIL_OVER, VALUES).index(one.question))]
+    return [_renders, *sorted(rendered.values(), key=lambda rule: (START, FAIL_OVER, VALUES).index(rule.question))]
 
 
 def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: bool = True) -> ChartReading:
@@ -116,8 +116,8 @@ def rules_off(file: Path) -> dict[str, str]:
     off = objects.texts_at(read_yaml(file), RULES_OFF)
     if not off or not all(len(reason.split()) > 1 for reason in off.values()):
         raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
-    known = [one.name for one in every_rule()]
-    known += [one.name for kind in components.describable() for one in rules_of(components.KNOWN[kind])]
+    known = [rule.name for rule in every_rule()]
+    known += [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
     for name in (one for one in off if one.partition("/")[0] not in known):
         hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
         raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
@@ -129,7 +129,7 @@ def _about_values(renderer: Renderer, release: ChartRelease, off: Mapping[str, s
     if reason := off.get(values.unread.name):
         off = {values.unread_addresses.name: reason, **off}
     subject = None if reason else values.Values(renderer, release)
-    return [one.apply(subject, off) for one in (values.unread, values.unread_addresses)]
+    return [rule.apply(subject, off) for rule in (values.unread, values.unread_addresses)]
 
 
 def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
@@ -137,15 +137,15 @@ def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
     if len(rendered) > objects.MOST_OBJECTS:
         raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
     release = ChartRelease(rendered, namespace)
-    for box in release.servers:
-        if not re.fullmatch("[0-9]*", objects.text_at(box.workload.object.spec, "replicas")):
-            raise PlatformError(f"`replicas` of {box} is no whole number; fill in any placeholder first")
+    for container in release.servers:
+        if not re.fullmatch("[0-9]*", objects.text_at(container.workload.object.spec, "replicas")):
+            raise PlatformError(f"`replicas` of {container} is no whole number; fill in any placeholder first")
     return release
 
 
 def _judged(release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
     """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    return [one.apply(release, off) for one in every_rule()[1:] if one.question != VALUES]
+    return [rule.apply(release, off) for rule in every_rule()[1:] if rule.question != VALUES]
 
 
 def _options(chart: Chart) -> str:
@@ -169,11 +169,11 @@ def _completed(
     empty: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None
 ) -> ChartReading:
     """Return an empty reading filled with its results, its servers and the time that it took."""
-    workloads = list(dict.fromkeys(box.workload for box in release.servers)) if release else []
+    workloads = list(dict.fromkeys(container.workload for container in release.servers)) if release else []
     return replace(
         empty,
-        results=[one for one in results if one],
-        servers=[str(pods) for pods in workloads],
+        results=[result for result in results if result],
+        servers=[str(workload) for workload in workloads],
         proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_of, workloads)))),
         seconds=(datetime.datetime.now().astimezone() - empty.began).total_seconds(),
     )

@@ -66,23 +66,27 @@ class Release:
     """The objects of one or more Helm releases, without their tests."""
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
-        self.objects = [one for one in objects if not one.hooks or any("test" not in hook for hook in one.hooks)]
+        self.objects = [
+            resource for resource in objects if not resource.hooks or any("test" not in hook for hook in resource.hooks)
+        ]
         self._place(namespace)
         self._by_kind: dict[str, list[Object]] = defaultdict(list)
-        for one in self.objects:
-            self._by_kind[one.kind].append(one)
-        self._by_name = {(one.kind, one.namespace, one.name): one for one in self.objects}
-        self.workloads = [Workload(self, one) for one in self.objects if one.kind in _WORKLOADS]
-        self.namespaces = {one.namespace for one in self.objects} | {one.name for one in self.every("Namespace")}
+        for resource in self.objects:
+            self._by_kind[resource.kind].append(resource)
+        self._by_name = {(resource.kind, resource.namespace, resource.name): resource for resource in self.objects}
+        self.workloads = [Workload(self, resource) for resource in self.objects if resource.kind in _WORKLOADS]
+        self.namespaces = {resource.namespace for resource in self.objects} | {
+            resource.name for resource in self.every("Namespace")
+        }
 
     def _place(self, namespace: str) -> None:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
         named: dict[str, Counter[str]] = defaultdict(Counter)
-        for one in (one for one in self.objects if one.written_namespace):
-            named[one.release][one.written_namespace] += 1
-        for one in self.objects:
-            usual = named[one.release].most_common(1)
-            one.default_namespace = namespace or (usual[0][0] if usual else "default")
+        for resource in (resource for resource in self.objects if resource.written_namespace):
+            named[resource.release][resource.written_namespace] += 1
+        for resource in self.objects:
+            usual = named[resource.release].most_common(1)
+            resource.default_namespace = namespace or (usual[0][0] if usual else "default")
 
     def every(self, kind: str) -> list[Object]:
         return self._by_kind.get(kind, [])
@@ -93,16 +97,22 @@ class Release:
     def behind(self, service: Object) -> list[Workload]:
         """Return the workloads among whose pods a Service chooses."""
         selector = texts_at(service.spec, "selector")
-        near = [one for one in self.workloads if one.namespace == service.namespace] if selector else []
-        return [one for one in near if one.may_match({"matchLabels": selector}, with_role=True)]
+        near = [workload for workload in self.workloads if workload.namespace == service.namespace] if selector else []
+        return [workload for workload in near if workload.may_match({"matchLabels": selector}, with_role=True)]
 
     @cached_property
     def servers(self) -> list[Container]:
         """The containers that run a server of a known kind."""
-        return [box for one in self.workloads if not one.is_job for box in one.containers if box.kind]
+        return [
+            container
+            for workload in self.workloads
+            if not workload.is_job
+            for container in workload.containers
+            if container.kind
+        ]
 
     def of_kind(self, kind: str) -> list[Container]:
-        return [box for box in self.servers if box.kind == kind]
+        return [container for container in self.servers if container.kind == kind]
 
     def sets(self, kind: str) -> list[list[Container]]:
         """Group the servers of a kind into clusters that were installed together.
@@ -110,23 +120,27 @@ class Release:
         A workload is a whole cluster by itself if an operator runs it, or if its pods also hold its failover manager.
         """
         clusters: dict[object, list[Container]] = defaultdict(list)
-        for box in self.of_kind(kind):
-            pods = box.workload
-            is_whole = pods.operated or any(other.kind not in ("", kind) for other in pods.containers)
-            installation = pods.namespace, pods.object.chart, pods.labels.get(INSTANCE)
-            clusters[pods if is_whole else installation].append(box)
+        for container in self.of_kind(kind):
+            workload = container.workload
+            is_whole = workload.operated or any(other.kind not in ("", kind) for other in workload.containers)
+            installation = workload.namespace, workload.object.chart, workload.labels.get(INSTANCE)
+            clusters[workload if is_whole else installation].append(container)
         return list(clusters.values())
 
     @cached_property
     def custom(self) -> list[Object]:
         """The custom resources, from which an operator may create further objects."""
-        return [one for one in self.objects if "." in one.group and not one.group.endswith((".k8s.io", ".coreos.com"))]
+        return [
+            resource
+            for resource in self.objects
+            if "." in resource.group and not resource.group.endswith((".k8s.io", ".coreos.com"))
+        ]
 
     @cached_property
     def foreign(self) -> list[Object]:
         """The custom resources whose operators we do not know."""
-        known = {Object(pods.operated).group for pods in self.workloads}
-        return [one for one in self.custom if one.group not in known]
+        known = {Object(workload.operated).group for workload in self.workloads}
+        return [resource for resource in self.custom if resource.group not in known]
 
 
 def content_of(holder: Object) -> dict[str, str]:
@@ -176,8 +190,8 @@ class Workload:
 
     def selected_by(self, kind: str, key: str) -> list[Object]:
         """Return the objects of a kind whose selector under `key` selects its pods."""
-        near = [one for one in self.release.every(kind) if one.namespace == self.namespace]
-        return [one for one in near if self.may_match(mapping_at(one.spec, key))]
+        near = [resource for resource in self.release.every(kind) if resource.namespace == self.namespace]
+        return [resource for resource in near if self.may_match(mapping_at(resource.spec, key))]
 
     def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
         """Return whether a selector can select one of its pods, once they have their numbers and roles.
@@ -189,7 +203,7 @@ class Workload:
             term for term in mappings_at(selector, "matchExpressions") if "Not" not in text_at(term, "operator")
         ):
             wanted += [(text_at(term, "key"), as_text(one)) for one in list_at(term, "values") or [f"{self.name}-0"]]
-        may_lead = any(key in self.labels for key, _ in wanted) or any(box.kind for box in self.containers)
+        may_lead = any(key in self.labels for key, _ in wanted) or any(container.kind for container in self.containers)
         roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
         added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
         return matches(selector, (roles if may_lead else {}) | added | self.labels)
@@ -212,18 +226,22 @@ class Workload:
         if (account := text_at(self.spec, "serviceAccountName")) not in ("", "default"):
             yield Reference("ServiceAccount", account)
         mounted = {
-            text_at(mount, "name") for box in self.all_containers for mount in mappings_at(box.spec, "volumeMounts")
+            text_at(mount, "name")
+            for container in self.all_containers
+            for mount in mappings_at(container.spec, "volumeMounts")
         }
         for name, volume in self.volumes.items():
             if claim := text_at(volume, "persistentVolumeClaim", "claimName"):
                 yield Reference("PersistentVolumeClaim", claim)
             for kind, source in _sources(volume) if name in mounted else ():
                 yield from _needed(kind, source, [text_at(item, "key") for item in mappings_at(source, "items")])
-        for box in self.all_containers:
-            for variable in mappings_at(box.spec, "env"):
+        for container in self.all_containers:
+            for variable in mappings_at(container.spec, "env"):
                 for kind, source in _refs(mapping_at(variable, "valueFrom"), "KeyRef"):
                     yield from _needed(kind, source, [text_at(source, "key")])
-            for kind, source in (found for one in mappings_at(box.spec, "envFrom") for found in _refs(one, "Ref")):
+            for kind, source in (
+                found for one in mappings_at(container.spec, "envFrom") for found in _refs(one, "Ref")
+            ):
                 yield from _needed(kind, source, [])
 
 
@@ -284,9 +302,9 @@ class Container:
     @property
     def port(self) -> int:
         """The port of its server; 0 if it is not known."""
-        its = known_signs()[self.kind]
-        usual = [port for port, name in self.ports.items() if port in its.ports or name in its.port_names]
-        return next(iter([*usual, *self.ports, *its.ports]), 0)
+        signs = known_signs()[self.kind]
+        usual = [port for port, name in self.ports.items() if port in signs.ports or name in signs.port_names]
+        return next(iter([*usual, *self.ports, *signs.ports]), 0)
 
     def _content(self, kind: str, source: dict[str, Any]) -> dict[str, str] | None:
         holder = self.workload.release.find(kind, self.workload.namespace, _name(source))
@@ -339,15 +357,24 @@ class Container:
     @cached_property
     def readable(self) -> dict[str, str]:
         """The texts of its files, and of those that an init container may copy for it."""
-        boxes = [*self.workload.init_containers, self]
-        return {path: value.text for box in boxes for path, value in box.files.items() if value.text is not None}
+        containers = [*self.workload.init_containers, self]
+        return {
+            path: value.text
+            for container in containers
+            for path, value in container.files.items()
+            if value.text is not None
+        }
 
     @cached_property
     def everything(self) -> str:
         """Its image, command, variables and files in one text without comment lines, for rules that search."""
-        boxes = [*self.workload.init_containers, self]
-        variables = [f"{name}={value.text or ''}" for box in boxes for name, value in box.variables.items()]
-        whole = "\n".join([self.image, *(" ".join(box.words) for box in boxes), *variables, *self.readable.values()])
+        containers = [*self.workload.init_containers, self]
+        variables = [
+            f"{name}={value.text or ''}" for container in containers for name, value in container.variables.items()
+        ]
+        whole = "\n".join(
+            [self.image, *(" ".join(container.words) for container in containers), *variables, *self.readable.values()]
+        )
         return re.sub(r"(?m)^[ \t]*(#|//|-- ).*$", "", whole)
 
     @cached_property
@@ -360,7 +387,7 @@ class Container:
                 is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
                 if not is_credential and (kind == CONFIG_MAP or is_named_config):
                     sources.append((kind, source))
-        rendered = {(one.kind, one.name) for one in self.workload.release.objects}
+        rendered = {(resource.kind, resource.name) for resource in self.workload.release.objects}
         return next((f"the {kind} {_name(one)}" for kind, one in sources if (kind, _name(one)) not in rendered), "")
 
     def mount_of(self, path: str) -> dict[str, Any]:

@@ -80,20 +80,28 @@ class ChartRelease(Release):
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
-        self.words = {kind: pattern for one in self.products for kind, pattern in one.words.items()}
+        self.words = {kind: pattern for support in self.products for kind, pattern in support.words.items()}
         made = [
-            Object(data, one.source) for one in objects for product in self.products for data in product.operated(one)
+            Object(data, resource.source)
+            for resource in objects
+            for product in self.products
+            for data in product.operated(resource)
         ]
         super().__init__([*objects, *made], namespace)
 
     @cached_property
     def addresses(self) -> dict[Workload, list[addresses.Address]]:
         """The addresses that each workload with pods connects to."""
-        return {pods: addresses.of_workload(pods, self.words) for pods in self.workloads if pods.replicas}
+        return {
+            workload: addresses.of_workload(workload, self.words) for workload in self.workloads if workload.replicas
+        }
 
-    def repair(self, pods: Workload, name: str) -> Values | None:
+    def repair(self, workload: Workload, name: str) -> Values | None:
         """Return the Helm values of a named repair for a workload; None unless it comes from a chart that we know."""
-        return next((pods.values(found) for one in self.products if (found := one.repairs(pods).get(name))), None)
+        return next(
+            (workload.values(found) for support in self.products if (found := support.repairs(workload).get(name))),
+            None,
+        )
 
 
 @dataclass(frozen=True)
@@ -119,16 +127,17 @@ class ChartRule:
             return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
         violations = [one for one in yielded if isinstance(one, Violation)]
         unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
-        findings, values = _distinct(one.why for one in violations), Values()
-        for one in violations:
-            values = merged(values, one.values or {})
+        findings, values = _distinct(violation.why for violation in violations), Values()
+        for violation in violations:
+            values = merged(values, violation.values or {})
         result = ChartResult(
             *head,
             FAIL if violations else NOT_CHECKED if unknown else PASS,
             "; ".join(findings or unknown),
             self.effect if violations else "",
-            "; ".join(_distinct(one.fix or self.fix for one in violations)),
-            self.experiment or next(filter(None, (leader_kill_of(one.about) for one in violations if one.about)), ""),
+            "; ".join(_distinct(violation.fix or self.fix for violation in violations)),
+            self.experiment
+            or next(filter(None, (leader_kill_of(violation.about) for violation in violations if violation.about)), ""),
             findings=findings,
             has_gaps=bool(unknown),
             unexamined=_distinct(one.what for one in yielded if isinstance(one, Unexamined)),
@@ -145,15 +154,15 @@ def chart_rule(
     return lambda check: ChartRule(name, question, title, effect, fix, experiment, check)
 
 
-def leader_kill_of(pods: Workload) -> str:
+def leader_kill_of(workload: Workload) -> str:
     """Return the experiment that kills the leader among these pods; empty if they have none."""
-    kinds = [components.KNOWN[box.kind] for box in pods.containers if box.kind]
+    kinds = [components.KNOWN[container.kind] for container in workload.containers if container.kind]
     return next((f"{kind.name}-{kind.leading}-kill" for kind in kinds if kind.leading), "")
 
 
 def pod_count(servers: list[Container]) -> int:
     """Return how many pods these servers have together."""
-    return sum(box.workload.replicas for box in servers)
+    return sum(container.workload.replicas for container in servers)
 
 
 def names_of(servers: list[Container]) -> str:

@@ -39,24 +39,30 @@ _PRE_INSTALL = "pre-install"
     fix="give the pods' template the labels of the selector",
 )
 def workloads(release: ChartRelease) -> ChartFindings:
-    for pods in release.workloads:
-        is_refused = not pods.is_job and not matches(mapping_at(pods.object.spec, "selector"), pods.labels)
-        yield Violation(f"the selector of {pods} does not match its own pods") if is_refused else HOLDS
-    for kind in dict.fromkeys(box.kind for box in release.servers):
+    for workload in release.workloads:
+        is_refused = not workload.is_job and not matches(mapping_at(workload.object.spec, "selector"), workload.labels)
+        yield Violation(f"the selector of {workload} does not match its own pods") if is_refused else HOLDS
+    for kind in dict.fromkeys(container.kind for container in release.servers):
         for servers in (one for one in release.sets(kind) if not pod_count(one)):
             yield Violation(f"{names_of(servers)} has zero replicas", "raise the number of replicas")
-    for pods in (box.workload for box in release.servers if box.workload.replicas > 1):
-        if leader_kill_of(pods) and (claim := _shared_claim(pods)):
-            why = f"all {pods.replicas} servers of {pods} keep their data on the one claim {claim}"
+    for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
+        if leader_kill_of(workload) and (claim := _shared_claim(workload)):
+            why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
             yield Violation(why, "give each server its own claim, with `volumeClaimTemplates`")
 
 
-def _shared_claim(pods: Workload) -> str:
+def _shared_claim(workload: Workload) -> str:
     """Return the claim on which all pods would use the same folder for their data."""
-    mounts = [one for box in pods.containers if box.kind for one in box.mounts.values() if "subPathExpr" not in one]
+    mounts = [
+        one
+        for container in workload.containers
+        if container.kind
+        for one in container.mounts.values()
+        if "subPathExpr" not in one
+    ]
     names = [text_at(one, "name") for one in mounts if "data" in text_at(one, "name") + text_at(one, "mountPath")]
-    claims = [text_at(pods.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
-    return claims[0] if claims and all(claims) and not mappings_at(pods.object.spec, "volumeClaimTemplates") else ""
+    claims = [text_at(workload.volumes, name, "persistentVolumeClaim", "claimName") for name in names]
+    return claims[0] if claims and all(claims) and not mappings_at(workload.object.spec, "volumeClaimTemplates") else ""
 
 
 @chart_rule(
@@ -67,11 +73,15 @@ def _shared_claim(pods: Workload) -> str:
     fix="define the volume, or remove the mount",
 )
 def volumes(release: ChartRelease) -> ChartFindings:
-    for pods in release.workloads:
+    for workload in release.workloads:
         yield HOLDS
-        mounted = [text_at(one, "name") for box in pods.all_containers for one in mappings_at(box.spec, "volumeMounts")]
-        for name in (name for name in mounted if name not in pods.volumes):
-            yield Violation(f"{pods} mounts the volume {name}, which it does not define")
+        mounted = [
+            text_at(one, "name")
+            for container in workload.all_containers
+            for one in mappings_at(container.spec, "volumeMounts")
+        ]
+        for name in (name for name in mounted if name not in workload.volumes):
+            yield Violation(f"{workload} mounts the volume {name}, which it does not define")
 
 
 @chart_rule(
@@ -82,34 +92,40 @@ def volumes(release: ChartRelease) -> ChartFindings:
     fix="correct the name, or add the object",
 )
 def references(release: ChartRelease) -> ChartFindings:
-    needs = [(pods, one) for pods in release.workloads for one in dict.fromkeys(pods.references())]
-    used = {(one.kind, pods.namespace, one.name) for pods, one in needs}
-    for pods, (kind, name, key) in needs:
+    needs = [
+        (workload, reference) for workload in release.workloads for reference in dict.fromkeys(workload.references())
+    ]
+    used = {(reference.kind, workload.namespace, reference.name) for workload, reference in needs}
+    for workload, (kind, name, key) in needs:
         yield HOLDS
-        if holder := release.find(kind, pods.namespace, name):
+        if holder := release.find(kind, workload.namespace, name):
             if key and (content := content_of(holder)) and key not in content:
-                yield Violation(f"{pods} needs the key {key}, which the {holder} lacks", "correct the key's name")
+                yield Violation(f"{workload} needs the key {key}, which the {holder} lacks", "correct the key's name")
             continue
-        unused = [one for one in release.every(kind) if (kind, one.namespace, one.name) not in used]
-        yield _absent(release, pods, Reference(kind, name), unused)
+        unused = [resource for resource in release.every(kind) if (kind, resource.namespace, resource.name) not in used]
+        yield _absent(release, workload, Reference(kind, name), unused)
 
 
-def _absent(release: ChartRelease, pods: Workload, needed: Reference, unused: list[Object]) -> Violation | Expected:
+def _absent(release: ChartRelease, workload: Workload, needed: Reference, unused: list[Object]) -> Violation | Expected:
     """Judge a missing object. It is a violation if an `unused` one has a similar name, or is in another namespace."""
     kind, name, _ = needed
-    expected = Expected(f"the {kind} {name} in {pods.namespace}")
+    expected = Expected(f"the {kind} {name} in {workload.namespace}")
     # An operator may create it.
-    if any(one.name == name or name in texts_at(one.spec).values() for one in release.custom):
+    if any(resource.name == name or name in texts_at(resource.spec).values() for resource in release.custom):
         return expected
-    for other in (one for one in unused if one.name == name and not any(map(_COPIED.search, one.annotations))):
-        why = f"{pods} runs in the namespace {pods.namespace}, but its {other} is in {other.namespace}"
+    for other in (
+        resource for resource in unused if resource.name == name and not any(map(_COPIED.search, resource.annotations))
+    ):
+        why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
         return Violation(why, "make the object in the pods' namespace")
-    near = [one.name for one in unused if one.namespace == pods.namespace]
+    near = [resource.name for resource in unused if resource.namespace == workload.namespace]
     alike = [one for one in near if one.endswith(f"-{name}")]
     if alike := alike or (get_close_matches(name, near, 1, 0.9) if kind == CONFIG_MAP else []):
-        return Violation(f"{pods} needs the {kind} {name}, but the chart calls it {alike[0]}")
-    if kind == CONFIG_MAP and re.fullmatch(rf"{re.escape(pods.name)}(-(config\w*|cm|env|scripts?|settings))?", name):
-        return Violation(f"{pods} needs the {kind} {name}, which is not rendered")
+        return Violation(f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}")
+    if kind == CONFIG_MAP and re.fullmatch(
+        rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name
+    ):
+        return Violation(f"{workload} needs the {kind} {name}, which is not rendered")
     return expected
 
 
@@ -121,21 +137,29 @@ def _absent(release: ChartRelease, pods: Workload, needed: Reference, unused: li
     fix="correct the address",
 )
 def services(release: ChartRelease) -> ChartFindings:
-    used = [(pods, address) for pods, addresses in release.addresses.items() for address in addresses]
-    mistyped = {(one.service, one.namespace) for _, one in used if intended_service(release, one)}
-    for pods, address in used:
-        yield _unreachable(release, pods, address)
+    used = [(workload, address) for workload, addresses in release.addresses.items() for address in addresses]
+    mistyped = {(address.service, address.namespace) for _, address in used if intended_service(release, address)}
+    for workload, address in used:
+        yield _unreachable(release, workload, address)
         if address.kind and not address.found_in(release) and (address.service, address.namespace) not in mistyped:
             yield Expected(f"the Service {address.service} in {address.namespace}")
-    for pods in dict.fromkeys(box.workload for box in release.servers if box.workload.replicas > 1):
-        name = text_at(pods.object.spec, "serviceName")
-        if name and f".{name}" in pods.containers[0].everything and not release.find("Service", pods.namespace, name):
-            yield Violation(f"{pods} lacks the Service {name}, which gives its pods their names", "add that Service")
+    for workload in dict.fromkeys(
+        container.workload for container in release.servers if container.workload.replicas > 1
+    ):
+        name = text_at(workload.object.spec, "serviceName")
+        if (
+            name
+            and f".{name}" in workload.containers[0].everything
+            and not release.find("Service", workload.namespace, name)
+        ):
+            yield Violation(
+                f"{workload} lacks the Service {name}, which gives its pods their names", "add that Service"
+            )
 
 
-def _unreachable(release: ChartRelease, pods: Workload, address: Address) -> Violation | None:
+def _unreachable(release: ChartRelease, workload: Workload, address: Address) -> Violation | None:
     """Return a violation if an address leads to no Service, to no pod, or to a port that its Service lacks."""
-    connects = f"{pods} connects to {address} ({address.key})"
+    connects = f"{workload} connects to {address} ({address.key})"
     if meant := intended_service(release, address):
         return Violation(f"{connects}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
     if not (service := address.found_in(release)):
@@ -155,9 +179,13 @@ def _unreachable(release: ChartRelease, pods: Workload, address: Address) -> Vio
 
 def intended_service(release: ChartRelease, address: Address) -> Object | None:
     """Return the Service that a mistyped address was meant for; None if it is right, or may lie in another release."""
-    if address.found_in(release) or any(address.service.startswith(one.name) for one in release.foreign if one.name):
+    if address.found_in(release) or any(
+        address.service.startswith(resource.name) for resource in release.foreign if resource.name
+    ):
         return None
-    if any(f"'name': '{address.service}'" in str(one.spec) for one in release.custom):  # an operator is asked for it
+    if any(
+        f"'name': '{address.service}'" in str(resource.spec) for resource in release.custom
+    ):  # an operator is asked for it
         return None
     meant = nearest_service(release, address)
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)
@@ -172,20 +200,24 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     fix="make it an ordinary Job, or install what it needs as an earlier release",
 )
 def hooks(release: ChartRelease) -> ChartFindings:
-    for pods in (one for one in release.workloads if one.is_job and _PRE_INSTALL in one.object.hooks):
+    for workload in (
+        workload for workload in release.workloads if workload.is_job and _PRE_INSTALL in workload.object.hooks
+    ):
         yield HOLDS
-        needed = [release.find(kind, pods.namespace, name) for kind, name, _ in pods.references()]
+        needed = [release.find(kind, workload.namespace, name) for kind, name, _ in workload.references()]
         needed += [
             behind.object
-            for address in release.addresses.get(pods, ())
+            for address in release.addresses.get(workload, ())
             if address.kind and (service := address.found_in(release))
             for behind in release.behind(service)
         ]
-        late = [one for one in dict.fromkeys(needed) if one and comes_after(one, pods.object)]
-        if names := [f"the {one.data.get('operated', one.data)['kind']} {one.name}" for one in late]:
-            why = f"the {_PRE_INSTALL} hook {pods} needs {' and '.join(names)}, which Helm installs later"
-            only_servers = all(one.kind not in (SECRET, CONFIG_MAP) for one in late)
-            yield Violation(why, values=release.repair(pods, "chart-hooks") if only_servers else None)
+        late = [resource for resource in dict.fromkeys(needed) if resource and comes_after(resource, workload.object)]
+        if names := [
+            f"the {resource.data.get('operated', resource.data)['kind']} {resource.name}" for resource in late
+        ]:
+            why = f"the {_PRE_INSTALL} hook {workload} needs {' and '.join(names)}, which Helm installs later"
+            only_servers = all(resource.kind not in (SECRET, CONFIG_MAP) for resource in late)
+            yield Violation(why, values=release.repair(workload, "chart-hooks") if only_servers else None)
 
 
 def comes_after(needed: Object, hook: Object) -> bool:

@@ -185,7 +185,7 @@ def _wrong_header(header: Any, value: Any, namespaces: list[str]) -> str:
         return f"leave out {header}, which the client sets"
     if not isinstance(value, str) or not value.isprintable():
         return f"{header} takes one line of text; put it in quotes"
-    return _wrong_source(header, found["source"], namespaces) if (found := FROM_SOURCE.fullmatch(value)) else ""
+    return _wrong_source(header, match["source"], namespaces) if (match := FROM_SOURCE.fullmatch(value)) else ""
 
 
 def _wrong_source(place: str, source: str, namespaces: list[str]) -> str:
@@ -201,16 +201,16 @@ def _wrong_source(place: str, source: str, namespaces: list[str]) -> str:
 
 def in_secret(source: str, namespace: str) -> tuple[str, str, str]:
     """Return the namespace, name and key of a valid source in a cluster; `namespace` is the default."""
-    found = IN_SECRET.fullmatch(source)
-    assert found
-    return found["namespace"] or namespace, found["name"], found["key"]
+    match = IN_SECRET.fullmatch(source)
+    assert match
+    return match["namespace"] or namespace, match["name"], match["key"]
 
 
 def sources(paths: Paths) -> list[str]:
     """Return the source of every secret."""
     every = [request.get(HEADERS, {}) for path in paths.values() for _, request in _requests(path)]
     return [
-        *(found["source"] for each in every for value in each.values() if (found := FROM_SOURCE.fullmatch(value))),
+        *(match["source"] for each in every for value in each.values() if (match := FROM_SOURCE.fullmatch(value))),
         *(source for path in paths.values() for source in IN_BODY.findall(path.get(LOGIN, {}).get("body", ""))),
         *(source for path in paths.values() for source in path.get(ACCOUNT, {}).values()),
     ]
@@ -282,11 +282,11 @@ def _headers(path: Request, line: Callable[[str, str], str], directory: str) -> 
     for prefix, request in _requests(path):
         filled = headers[prefix.rstrip(".")] = dict(request.get(HEADERS, {}))
         for header, value in filled.items():
-            if found := FROM_SOURCE.fullmatch(value):
-                filled[header] = found["before"] + line(f"{prefix}{HEADERS}.{header}", found["source"])
-                kind, _, name = found["source"].partition(":")
+            if match := FROM_SOURCE.fullmatch(value):
+                filled[header] = match["before"] + line(f"{prefix}{HEADERS}.{header}", match["source"])
+                kind, _, name = match["source"].partition(":")
                 if kind == "file" and (file := Path(directory, Path(name).expanduser())).is_file():
-                    renewed.setdefault(prefix.rstrip("."), []).append((header, found["before"], str(file)))
+                    renewed.setdefault(prefix.rstrip("."), []).append((header, match["before"], str(file)))
     return headers, renewed
 
 

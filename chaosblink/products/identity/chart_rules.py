@@ -35,28 +35,30 @@ _DATABASE = re.compile(
 
 def _zitadels(release: ChartRelease) -> list[Container]:
     """Return ZITADEL's servers and its Jobs."""
-    boxes = [box for pods in release.workloads for box in pods.containers if box.image == "zitadel"]
-    return [box for box in boxes if re.search(r"\b(start|init|setup)\b", " ".join(box.words))]
+    containers = [
+        container for workload in release.workloads for container in workload.containers if container.image == "zitadel"
+    ]
+    return [container for container in containers if re.search(r"\b(start|init|setup)\b", " ".join(container.words))]
 
 
-def _is_misplaced(pods: Workload) -> bool:
+def _is_misplaced(workload: Workload) -> bool:
     """Return whether its spread constraints select only other pods. Without any, the scheduler spreads them itself."""
-    return bool(pods.spec.get("topologySpreadConstraints")) and not is_spread(pods)
+    return bool(workload.spec.get("topologySpreadConstraints")) and not is_spread(workload)
 
 
-def _repairs(pods: Workload) -> dict[str, Values]:
+def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if not pods.object.source or not any(box.image == "zitadel" for box in pods.containers):
+    if not workload.object.source or not any(container.image == "zitadel" for container in workload.containers):
         return {}
-    if pods.labels.get(COMPONENT) in ("init", "setup"):
+    if workload.labels.get(COMPONENT) in ("init", "setup"):
         later = {"annotations": {"helm.sh/hook": "post-install,pre-upgrade"}}
         return {"chart-hooks": {"initJob": later, "setupJob": later}}
-    if pods.labels.get(COMPONENT) != "start":
+    if workload.labels.get(COMPONENT) != "start":
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
-    own = spread | {"labelSelector": mapping_at(pods.object.spec, "selector")}
-    apart = {"topologySpreadConstraints": [own]} if _is_misplaced(pods) else {}
-    two = {"replicaCount": 2} if pods.replicas == 1 else {}
+    own = spread | {"labelSelector": mapping_at(workload.object.spec, "selector")}
+    apart = {"topologySpreadConstraints": [own]} if _is_misplaced(workload) else {}
+    two = {"replicaCount": 2} if workload.replicas == 1 else {}
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
@@ -71,18 +73,24 @@ CHART_SUPPORT = ChartSupport(repairs=_repairs)
     fix="set `Database.Postgres.Host`, with a user and a password, under `zitadel.configmapConfig`",
 )
 def database(release: ChartRelease) -> ChartFindings:
-    for box in _zitadels(release):
-        if _DATABASE.search(box.everything):
+    for container in _zitadels(release):
+        if _DATABASE.search(container.everything):
             yield HOLDS
-        elif source := box.unseen or next((one.origin for one in box.files.values() if one.text is None), ""):
-            yield Undecided(f"{box} may get its database from {source}")
-        elif any(one.is_in_front for one in box.workload.all_containers) or "/vault/secrets" in " ".join(box.words):
-            yield Undecided(f"{box} may get its database from another container")
+        elif source := container.unseen or next(
+            (value.origin for value in container.files.values() if value.text is None), ""
+        ):
+            yield Undecided(f"{container} may get its database from {source}")
+        elif any(
+            other_container.is_in_front for other_container in container.workload.all_containers
+        ) or "/vault/secrets" in " ".join(container.words):
+            yield Undecided(f"{container} may get its database from another container")
         else:
-            hook = box.workload.object
-            own = [one for one in release.of_kind("postgresql") if comes_after(one.workload.object, hook)]
+            hook = container.workload.object
+            own = [
+                container for container in release.of_kind("postgresql") if comes_after(container.workload.object, hook)
+            ]
             too_early = f", and as a pre-install hook it runs before {own[0]} exists" if own else ""
-            yield Violation(f"{box} has no database setting{too_early}")
+            yield Violation(f"{container} has no database setting{too_early}")
 
 
 @chart_rule(
@@ -93,8 +101,8 @@ def database(release: ChartRelease) -> ChartFindings:
     fix="give it a key of exactly 32 bytes",
 )
 def masterkey(release: ChartRelease) -> ChartFindings:
-    for box in _zitadels(release):
-        if (key := box.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
+    for container in _zitadels(release):
+        if (key := container.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
             yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes")
 
 
@@ -107,11 +115,11 @@ def masterkey(release: ChartRelease) -> ChartFindings:
     experiment="identity-node-kill",
 )
 def replicas(release: ChartRelease) -> ChartFindings:
-    for box in release.of_kind("identity"):
-        pods, values = box.workload, release.repair(box.workload, "identity-replicas")
+    for container in release.of_kind("identity"):
+        workload, values = container.workload, release.repair(container.workload, "identity-replicas")
         yield HOLDS
-        if pods.replicas == 1:
-            yield Violation(f"{box} has one pod", values=values)
-        elif pods.replicas and _is_misplaced(pods):
-            why = f"nothing keeps the {pods.replicas} pods of {box} apart"
+        if workload.replicas == 1:
+            yield Violation(f"{container} has one pod", values=values)
+        elif workload.replicas and _is_misplaced(workload):
+            why = f"nothing keeps the {workload.replicas} pods of {container} apart"
             yield Violation(why, "let its topology spread constraint select these pods", values)

@@ -176,7 +176,7 @@ def end_remaining(route: OpenIdRoute) -> list[str]:
     """End the logins that the run's clients have left open; return a line about those that stay."""
     provider = OpenIdPath(route)
     asyncio.run(provider.end(provider.ledger.remaining(), END_WITHIN_S))
-    if left := [each for each in provider.ledger.remaining() if each.ending]:
+    if left := [open_login for open_login in provider.ledger.remaining() if open_login.ending]:
         return [f"{len(left)} sessions of the test users in identity"]
     provider.ledger.clear()
     return []
@@ -234,7 +234,7 @@ class OpenIdPath(LoginPath):
         try:
             await self.log_in(account, attempt, opened)
         finally:
-            self._to_end += [each for each in opened if each.ending]
+            self._to_end += [open_login for open_login in opened if open_login.ending]
         if self._to_end and (self._ending is None or self._ending.done()):
             self._ending = asyncio.create_task(self._end_in_background())
 
@@ -259,7 +259,7 @@ class OpenIdPath(LoginPath):
 
     async def end(self, logins: list[OpenLogin], within_s: float) -> None:
         """End these logins, and retry until the time is over."""
-        waiting = deque(each for each in logins if each.ending)
+        waiting = deque(open_login for open_login in logins if open_login.ending)
 
         async def work(link: aiohttp.ClientSession) -> None:
             while waiting:

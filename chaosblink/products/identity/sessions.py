@@ -151,7 +151,7 @@ class Sessions(Checks):
         """OSError when a secret file or the CA cannot be read."""
         super().__init__()
         self._route, self._context = route, route.trust()
-        self._people = [replace(each, scope=f"{each.scope} offline_access") for each in people(route)[:3]]
+        self._people = [replace(person, scope=f"{person.scope} offline_access") for person in people(route)[:3]]
         self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
         self._replaced = Tokens("", "")
 

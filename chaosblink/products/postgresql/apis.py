@@ -226,7 +226,7 @@ class PatroniPages:
         if self.at.host:
             return self.at
         forwarded = target.forwarded(server, self.at.port)
-        is_shared = sum(each.address == server.address for each in target.instances(server.component)) > 1
+        is_shared = sum(instance.address == server.address for instance in target.instances(server.component)) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None
         return Address(forwarded or self.at.port, server.address, self.at.scheme)

@@ -116,12 +116,12 @@ class Budget:
     def _still_held(self) -> int:
         """Return how many abandoned connections the server holds. Keepalives end those to a machine that is gone."""
         with self._lock:
-            for each in list(self._abandoned):
+            for sock in list(self._abandoned):
                 try:
-                    each.getpeername()
+                    sock.getpeername()
                 except OSError:
-                    self._abandoned.remove(each)
-                    each.close()
+                    self._abandoned.remove(sock)
+                    sock.close()
             return len(self._abandoned)
 
     async def _give_up(self, login: asyncio.Task[Connection], liveness: asyncio.Task[bool] | None) -> None:

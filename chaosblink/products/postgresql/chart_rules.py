@@ -38,45 +38,55 @@ _STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']
 _POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 
-def _operated(one: Object) -> list[dict[str, Any]]:
+def _operated(resource: Object) -> list[dict[str, Any]]:
     """Return stand-ins for the pods and Services that CloudNativePG makes for a Cluster or a Pooler."""
-    if not text_at(one.data, "apiVersion").startswith("postgresql.cnpg.io/") or one.kind not in ("Cluster", "Pooler"):
+    if not text_at(resource.data, "apiVersion").startswith("postgresql.cnpg.io/") or resource.kind not in (
+        "Cluster",
+        "Pooler",
+    ):
         return []
-    metadata, labels = mapping_at(one.data, "metadata"), {"cnpg.io/cluster": one.name, "cnpg.io/podRole": "instance"}
+    metadata, labels = (
+        mapping_at(resource.data, "metadata"),
+        {"cnpg.io/cluster": resource.name, "cnpg.io/podRole": "instance"},
+    )
 
     def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
         spec = {"selector": selector, "ports": [{"port": 5432}]}
-        return {"kind": "Service", "metadata": metadata | {"name": one.name + suffix}, "spec": spec}
+        return {"kind": "Service", "metadata": metadata | {"name": resource.name + suffix}, "spec": spec}
 
-    if one.kind == "Pooler":
+    if resource.kind == "Pooler":
         return [service("", {})]
-    box = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
-    all_labels = texts_at(metadata, "labels") | texts_at(one.spec, "inheritedMetadata", "labels") | labels
-    template = {"metadata": {"labels": all_labels}, "spec": {"containers": [box]}}
-    spec = {"replicas": int_at(one.spec, "instances", default=1), "template": template}
-    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, "operated": one.data}
+    container = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
+    all_labels = texts_at(metadata, "labels") | texts_at(resource.spec, "inheritedMetadata", "labels") | labels
+    template = {"metadata": {"labels": all_labels}, "spec": {"containers": [container]}}
+    spec = {"replicas": int_at(resource.spec, "instances", default=1), "template": template}
+    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, "operated": resource.data}
     primary = labels | {"cnpg.io/instanceRole": "primary"}
     return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
 
 
-def _repairs(pods: Workload) -> dict[str, Values]:
+def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if pods.comes_from("cluster.yaml") and pods.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
-        synchronous_one = {"method": "any", "number": 1} | ({"dataDurability": "required"} if _is_lenient(pods) else {})
+    if workload.comes_from("cluster.yaml") and workload.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
+        synchronous_one = {"method": "any", "number": 1} | (
+            {"dataDurability": "required"} if _is_lenient(workload) else {}
+        )
         cluster: dict[str, Values] = {
             "three": {"instances": 3},
-            "synchronous": {"instances": max(3, pods.replicas), "postgresql": {"synchronous": synchronous_one}},
+            "synchronous": {"instances": max(3, workload.replicas), "postgresql": {"synchronous": synchronous_one}},
             "apart": {"affinity": {"enablePodAntiAffinity": True}},
             "budget": {"enablePDB": True},
             "fsync": {"postgresql": {"parameters": {"fsync": "on"}}},
         }
         return {name: {"cluster": values} for name, values in cluster.items()}
-    if pods.comes_from("pgpool/deployment.yaml"):
+    if workload.comes_from("pgpool/deployment.yaml"):
         token = {"automountServiceAccountToken": True}
         return {"vault-injection": {"pgpool": token}, "poolers": {"pgpool": {"replicaCount": 2}}}
-    if not (pods.comes_from("postgresql/statefulset.yaml") and pods.containers[0].variable("REPMGR_PARTNER_NODES")):
+    if not (
+        workload.comes_from("postgresql/statefulset.yaml") and workload.containers[0].variable("REPMGR_PARTNER_NODES")
+    ):
         return {}
-    names = ", ".join(f'"{pods.name}-{n}"' for n in range(pods.replicas))
+    names = ", ".join(f'"{workload.name}-{n}"' for n in range(workload.replicas))
     scripts = {"synchronous.sql": f"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ({names})';\n"}
     return {
         "three": {"postgresql": {"replicaCount": 3}},
@@ -100,9 +110,9 @@ CHART_SUPPORT = ChartSupport(
 def _clusters(release: ChartRelease, least: int = 2) -> Iterator[tuple[Container, list[Container]]]:
     """Yield each cluster with at least so many pods as its main container, and all its containers that hold data."""
     for servers in release.sets("postgresql"):
-        data = [box for box in servers if box.variable("REPMGR_NODE_TYPE") != "witness"]
+        data = [container for container in servers if container.variable("REPMGR_NODE_TYPE") != "witness"]
         if pod_count(data) >= least:
-            yield max(data, key=lambda box: box.workload.replicas), data
+            yield max(data, key=lambda container: container.workload.replicas), data
 
 
 def _is_off(server: Container, name: str) -> bool:
@@ -112,9 +122,9 @@ def _is_off(server: Container, name: str) -> bool:
     return value.lower() in ("off", "local", "false", "no", "0")
 
 
-def _is_lenient(pods: Workload) -> bool:
+def _is_lenient(workload: Workload) -> bool:
     """Return whether CloudNativePG lets a primary commit alone when it has lost its standbys."""
-    return text_at(pods.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
+    return text_at(workload.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
 
 
 def _is_scripted(server: Container) -> bool:
@@ -133,21 +143,21 @@ def _is_scripted(server: Container) -> bool:
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release, least=1):
-        pods = server.workload
+        workload = server.workload
         if server.words[:1] == ["sleep"]:
             yield Violation(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
         if pod_count(servers) == 1:
-            yield Violation(f"{server} has one server", values=release.repair(pods, "three"))
+            yield Violation(f"{server} has one server", values=release.repair(workload, "three"))
             continue
         yield HOLDS
-        spec = mapping_at(pods.operated, "spec")
+        spec = mapping_at(workload.operated, "spec")
         is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
         if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
             why = f"nothing keeps the pods of {server} apart"
-            yield Violation(why, "set `enablePodAntiAffinity: true`", release.repair(pods, "apart"))
-        if text_at(spec, "enablePDB") == "false" and not pods.selected_by("PodDisruptionBudget", "selector"):
+            yield Violation(why, "set `enablePodAntiAffinity: true`", release.repair(workload, "apart"))
+        if text_at(spec, "enablePDB") == "false" and not workload.selected_by("PodDisruptionBudget", "selector"):
             yield Violation(
-                f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(pods, "budget")
+                f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(workload, "budget")
             )
 
 
@@ -161,7 +171,7 @@ def candidate(release: ChartRelease) -> ChartFindings:
 )
 def manager(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
-        everything = "\n".join(box.everything for box in server.workload.containers)
+        everything = "\n".join(container.everything for container in server.workload.containers)
         if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
             yield Violation(f"repmgr's failover is manual in {server}", "set it to `automatic`")
         elif server.workload.operated or _MANAGER.search(everything):
@@ -191,8 +201,8 @@ def _standbys_per_commit(server: Container) -> int:
     """Return for how many standbys a commit waits."""
     if cluster := mapping_at(server.workload.operated, "spec"):
         return int_at(cluster, "postgresql", "synchronous", "number") or int_at(cluster, "maxSyncReplicas")
-    if found := _STANDBY_NAMES.search(server.everything):
-        return int(found[1]) if found[1] in "123456789" else 1
+    if match := _STANDBY_NAMES.search(server.everything):
+        return int(match[1]) if match[1] in "123456789" else 1
     return int(bool(re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)))
 
 
@@ -206,11 +216,11 @@ def _standbys_per_commit(server: Container) -> int:
 )
 def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
-        pods, values = server.workload, release.repair(server.workload, "synchronous")
+        workload, values = server.workload, release.repair(server.workload, "synchronous")
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
         if _is_off(server, "synchronous_commit"):
             yield Violation(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
-        elif _is_lenient(pods):
+        elif _is_lenient(workload):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
             yield Violation(why, "set it to `required`", values)
         elif _standbys_per_commit(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
@@ -269,13 +279,15 @@ def fencing(release: ChartRelease) -> ChartFindings:
     experiment="postgresql-all-kill",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (box for _, servers in _clusters(release, least=1) for box in servers):
-        pods = server.workload
+    for server in (container for _, servers in _clusters(release, least=1) for container in servers):
+        workload = server.workload
         yield HOLDS
-        if not (pods.operated or server.keeps()):
-            yield Violation(f"the data of {server} is on no volume claim", values=release.repair(pods, "persistence"))
+        if not (workload.operated or server.keeps()):
+            yield Violation(
+                f"the data of {server} is on no volume claim", values=release.repair(workload, "persistence")
+            )
         if _is_off(server, "fsync"):
-            yield Violation(f"`fsync` is off in {server}", "set it to `on`", release.repair(pods, "fsync"))
+            yield Violation(f"`fsync` is off in {server}", "set it to `on`", release.repair(workload, "fsync"))
 
 
 @chart_rule(
@@ -287,12 +299,19 @@ def persistence(release: ChartRelease) -> ChartFindings:
     experiment=KILL,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    for pods, wrong in misdirected(release, "postgresql", ""):
-        chooses = any(re.search("target_session_attrs|targetServerType", box.everything) for box in pods.containers)
-        only_reads = all(re.search("pg_dump|pg_basebackup", box.everything) for box in pods.containers)
+    for workload, wrong in misdirected(release, "postgresql", ""):
+        chooses = any(
+            re.search("target_session_attrs|targetServerType", container.everything)
+            for container in workload.containers
+        )
+        only_reads = all(re.search("pg_dump|pg_basebackup", container.everything) for container in workload.containers)
         yield HOLDS if chooses or only_reads else wrong
-    for pods in release.workloads if any(_clusters(release)) else ():
-        is_pooler = any(_POOLER.fullmatch(box.image) for box in pods.containers)
-        if is_pooler and all(box.is_in_front for box in pods.containers) and not pods.is_job:
-            why = f"{pods} has one pod, and all clients of that pooler depend on it"
-            yield Violation(why, "run two poolers", release.repair(pods, "poolers")) if pods.replicas == 1 else HOLDS
+    for workload in release.workloads if any(_clusters(release)) else ():
+        is_pooler = any(_POOLER.fullmatch(container.image) for container in workload.containers)
+        if is_pooler and all(container.is_in_front for container in workload.containers) and not workload.is_job:
+            why = f"{workload} has one pod, and all clients of that pooler depend on it"
+            yield (
+                Violation(why, "run two poolers", release.repair(workload, "poolers"))
+                if workload.replicas == 1
+                else HOLDS
+            )

@@ -109,7 +109,7 @@ def concerns(
         raised += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
         for what, query in OF_FOLLOWERS.items() if len(servers) > 1 else ():
             raised += _if_allowed(what, _tried(link, query))
-        if not any(isinstance(each, Obstacle) for each in raised):
+        if not any(isinstance(concern, Obstacle) for concern in raised):
             raised += [*_rehearsal(link, route), *_service(route)]
     yield from raised
 

@@ -180,7 +180,7 @@ def clusters(url: Url) -> list[Cluster]:
     """Return the cluster behind a connection URL or Patroni's API."""
     if url.scheme not in PostgresqlEntry.schemes:
         name, found, keys = _of_patroni(url)
-        servers = Url("postgresql", [(x.host, x.port) for x in found], "", "", "", {})
+        servers = Url("postgresql", [(member.host, member.port) for member in found], "", "", "", {})
         login = _Login(replace(servers, hosts=[]), "postgres")
         if login.checks_names and url.scheme != "https":
             raise PlatformError(
@@ -197,7 +197,10 @@ def clusters(url: Url) -> list[Cluster]:
     if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):  # a list or a proxy, as clients use it
         keys["service"] = [authority(*each) for each in url.hosts]
     elif login.checks_names:  # its certificate has the name that the user typed
-        found = [x._replace(host=report.asked.host) if is_a_member(*url.hosts[0], [x]) else x for x in found]
+        found = [
+            member._replace(host=report.asked.host) if is_a_member(*url.hosts[0], [member]) else member
+            for member in found
+        ]
     return [login.cluster(report.cluster if report.has_patroni else "", found, keys)]
 
 
@@ -334,7 +337,7 @@ def _of_its_patroni(login: _Login, report: _ServerReport) -> tuple[list[Member],
             except PlatformError:
                 return None
             else:
-                return (found, keys) if any(each.port == report.port for each in found) else None
+                return (found, keys) if any(member.port == report.port for member in found) else None
     return None
 
 
@@ -347,7 +350,7 @@ def _of_repmgr(login: _Login, report: _ServerReport) -> list[Member]:
         found = [
             report.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()
         ]
-        return found if all(each.host for each in found) else []
+        return found if all(member.host for member in found) else []
     return []
 
 
@@ -359,22 +362,22 @@ def _of_replication(login: _Login, first: _ServerReport, url: Url) -> list[Membe
     given = [Member("", *each) for each in url.hosts]
     answers, errors = _crawl(login, first, given)
     silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
-    found = [each.asked for each in answers] + [
+    found = [report.asked for report in answers] + [
         at for at, error in errors.items() if at in given and not isinstance(error, ConnectionError)
     ]
-    streaming = [standby for each in answers for standby in each.standbys]
-    has_primary = not all(each.is_standby for each in answers)
+    streaming = [standby for report in answers for standby in report.standbys]
+    has_primary = not all(report.is_standby for report in answers)
     # Every standby that is fed, and the primary. Without a primary, the topmost standby is fed by none that we see.
     expected = len(streaming) + (1 if has_primary else 2)
     if len(found) < expected:
-        found += [at for at in silent if at not in found and at not in [each.own for each in answers]]
+        found += [at for at in silent if at not in found and at not in [report.own for report in answers]]
     if len(found) < expected:
-        lacking = f"some standbys ({', '.join(each.name for each in streaming)})" if has_primary else "the primary"
+        lacking = f"some standbys ({', '.join(member.name for member in streaming)})" if has_primary else "the primary"
         why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
         why = why if first.own.host else f" behind the tunnel at {first.asked}"
         steps = ["name Patroni's API instead"] if first.has_patroni and first.own.host else []
         steps.append("list every server in the URL, as in db1,db2:5433")
-        if first.own.host and not (first.upstream or any(each.host for each in streaming)):
+        if first.own.host and not (first.upstream or any(member.host for member in streaming)):
             steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
         raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
     return found
@@ -386,7 +389,11 @@ def _crawl(
     """Return each server's answer, if possible from its own address, and the error at each other address."""
     answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}
     while True:
-        named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.standbys)]
+        named = [
+            at._replace(name="")
+            for report in answers.values()
+            for at in (report.own, *report.upstream, *report.standbys)
+        ]
         if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):
             return list(answers.values()), errors
         asked.update(due)

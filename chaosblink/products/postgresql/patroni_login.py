@@ -24,12 +24,12 @@ def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
     before the request is sent.
     """
     listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
-    schemes, mode = {each.scheme for each in listed}, service.value("sslmode")
+    schemes, mode = {url.scheme for url in listed}, service.value("sslmode")
     if api.scheme == "http" and "http" not in schemes and (schemes or mode in TLS_MODES):
         raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
     if not service.has(CERTIFIED_NAMES) or not ("https" in schemes or mode == "verify-full"):
         return {}
-    names = [*(each.host for each in listed), *service.value(CERTIFIED_NAMES).split(",")]
+    names = [*(url.host for url in listed), *service.value(CERTIFIED_NAMES).split(",")]
 
     def trace(event: str, facts: dict[str, Any]) -> None:
         if event != "connection.start_tls.complete":

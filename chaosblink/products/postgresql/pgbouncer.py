@@ -37,7 +37,7 @@ def is_tied_to_primary(servers: Servers) -> bool:
     leader = servers.leader
     if not (upstream := servers.read(_upstream, leader)):
         return False
-    may_be_chosen = upstream.is_beside and any(one.address != leader.address for one in servers.followers)
+    may_be_chosen = upstream.is_beside and any(server.address != leader.address for server in servers.followers)
     return not may_be_chosen and is_own_address(leader, upstream.host, upstream.port)
 
 

@@ -183,5 +183,6 @@ def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
 def answering(servers: Servers) -> list[Instance]:
     """Return the servers that have said their role, the primary first."""
     return sorted(
-        (one for one, answer in servers.answers.items() if answer.role), key=lambda x: x not in servers.leaders
+        (server for server, answer in servers.answers.items() if answer.role),
+        key=lambda server: server not in servers.leaders,
     )

@@ -128,7 +128,7 @@ def _fix_for_asynchronous(failover: Manager, settings: Row) -> str:
         fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {failover.servers.leader.name}"
         fix += ", which applies to that role's new sessions"
         if settings["source"] == "configuration file":
-            every = ", ".join(one.name for one in failover.servers.answers)
+            every = ", ".join(server.name for server in failover.servers.answers)
             fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on {every}"
         fix = failover.state(failover.servers.leader).on_command_line("synchronous_commit") or fix
         return failover.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
@@ -151,9 +151,9 @@ def _can_be_pasted(name: str) -> bool:
 def _fsync(servers: Servers) -> Found:
     if servers.is_endpoint:  # a provider's own storage may not need it
         raise NotApplicable
-    for one, its in servers.each(read_state).items():
-        if its.settings["fsync"] == "off":
-            yield Finding(f"fsync is off on {one}", its.on_command_line("fsync"))
+    for name, state in servers.each(read_state).items():
+        if state.settings["fsync"] == "off":
+            yield Finding(f"fsync is off on {name}", state.on_command_line("fsync"))
 
 
 @rule(
@@ -184,7 +184,7 @@ def unlogged(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
-    return differences({one: its.settings for one, its in servers.compared(read_state).items()}, _ALIKE)
+    return differences({name: state.settings for name, state in servers.compared(read_state).items()}, _ALIKE)
 
 
 @rule(
@@ -197,8 +197,8 @@ def same_settings(servers: Servers) -> Found:
 )
 def libraries(servers: Servers) -> Found:
     name, loaded = "shared_preload_libraries", {}
-    for one, its in servers.compared(read_state).items():
-        loaded[one] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', its.setting(name))))}
+    for server_name, state in servers.compared(read_state).items():
+        loaded[server_name] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', state.setting(name))))}
     return differences(loaded, [name])
 
 
@@ -213,17 +213,17 @@ def libraries(servers: Servers) -> Found:
 )
 def hba(servers: Servers) -> Found:
     lines = {}
-    for one, its in servers.compared(read_state).items():
-        if wrong := [row["line_number"] for row in its.rows(HBA) if row["error"]]:
+    for name, state in servers.compared(read_state).items():
+        if wrong := [row["line_number"] for row in state.rows(HBA) if row["error"]]:
             fix = f"correct it before any restart, which would fail, and run {RELOAD} there"
-            yield Finding(f"line {wrong[0]} of pg_hba.conf of {one} is invalid", fix)
-        elif its.answers.get(HBA_IS_NEWER):
+            yield Finding(f"line {wrong[0]} of pg_hba.conf of {name} is invalid", fix)
+        elif state.answers.get(HBA_IS_NEWER):
             fix = f"see that the file still admits every client and standby, then run {RELOAD} there"
-            yield Finding(f"{one} has not reloaded pg_hba.conf since it changed", fix)
-        elif HBA_IS_NEWER not in its.answers:
+            yield Finding(f"{name} has not reloaded pg_hba.conf since it changed", fix)
+        elif HBA_IS_NEWER not in state.answers:
             yield Unexamined("whether pg_hba.conf was reloaded")
-        for_clients = (row for row in its.rows(HBA) if not row["error"] and row["database"] != ["replication"])
-        lines[one] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
+        for_clients = (row for row in state.rows(HBA) if not row["error"] and row["database"] != ["replication"])
+        lines[name] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
     for line in sorted(set().union(*lines.values())):
         if lacking := [one for one in lines if line not in lines[one]]:
             yield f"pg_hba.conf of {', '.join(lacking)} lacks `{line}`"
@@ -231,7 +231,7 @@ def hba(servers: Servers) -> Found:
 
 def _is_for_a_server(servers: Servers, row: Row) -> bool:
     """Return whether a line admits one of the servers, each of which may list only its peers."""
-    return any(one.is_at(row["address"] or "") for one in servers.answers)
+    return any(server.is_at(row["address"] or "") for server in servers.answers)
 
 
 def _hba_line(row: Row) -> str:
@@ -250,14 +250,14 @@ def _hba_line(row: Row) -> str:
 )
 def archiving(servers: Servers) -> Found:
     primary, states = servers.read(read_state, servers.leader), servers.each(read_state)
-    modes = {one: _archive_mode(its.settings) for one, its in states.items()}
+    modes = {name: _archive_mode(state.settings) for name, state in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
         if primary.settings["archive_mode"] != "off" and _discards(primary.settings) and not servers.had:
             how = "set up an archive, or turn this rule off"
             raise NotChecked("there is no archive, because archive_command discards the WAL", how)
         raise NotApplicable
     yield Present("WAL archiving")
-    yield from (f"WAL archiving is not set up on {one}" for one, mode in modes.items() if mode == "off")
+    yield from (f"WAL archiving is not set up on {name}" for name, mode in modes.items() if mode == "off")
     name, repair = servers.leader.name, "repair archive_command there, and reload; the server's log has the error"
     if failed := primary.rows("pg_stat_archiver"):
         yield Finding(f"WAL archiving fails on {name}, last for {failed[0]['last_failed_wal']}", repair)
@@ -291,8 +291,8 @@ def logical_slots(servers: Servers) -> Found:
         raise NotApplicable
     yield from (Present(f"the logical slot {slot}") for slot in slots)
     copies = {
-        one: {row["slot_name"] for row in its.rows("pg_replication_slots") if row.get("wal_status") != "lost"}
-        for one, its in servers.each(read_state, servers.followers).items()
+        name: {row["slot_name"] for row in state.rows("pg_replication_slots") if row.get("wal_status") != "lost"}
+        for name, state in servers.each(read_state, servers.followers).items()
     }
     for slot in slots:
         if lacking := [one for one in copies if slot not in copies[one]]:

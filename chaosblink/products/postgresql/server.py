@@ -168,12 +168,12 @@ class Postgresql(Server):
 
         Each question costs a server a process. Asked again and again, the others would recover more slowly.
         """
-        for awaited in (each for each in self.instances() if each.name == self._awaited):
+        for awaited in (server for server in self.instances() if server.name == self._awaited):
             if not (answer := self.answer(awaited)).role:
                 return {awaited: answer}
         answers = super().answers()
-        silent = [one.name for one, answer in answers.items() if not answer.role]
-        primaries = [one for one, answer in answers.items() if answer.role == self.leading]
+        silent = [server.name for server, answer in answers.items() if not answer.role]
+        primaries = [server for server, answer in answers.items() if answer.role == self.leading]
         self._awaited = silent[0] if len(silent) == len(primaries) == 1 else ""
         return answers
 
@@ -196,7 +196,9 @@ class Postgresql(Server):
             return Findings([f"{primary.name}: {_on_one_line(error)}"])
         by_address = {name_at(standbys, address): state for _, address, *state in senders if address}
         states = by_address | {name: state for name, _, *state in senders}
-        troubles = [f"{one.name} {why}" for one in standbys if (why := _not_synchronous(*states.get(one.name, ())))]
+        troubles = [
+            f"{server.name} {why}" for server in standbys if (why := _not_synchronous(*states.get(server.name, ())))
+        ]
         if named in ("", "*"):
             troubles.append("synchronous_standby_names does not name the standbys")
         return Findings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")

@@ -84,8 +84,8 @@ def _waits(link: Link, door: Door) -> tuple[int, str]:
     with suppress(ValueError, AttributeError):  # Patroni keeps a copy of the cluster's settings beside the data
         settings = json.loads(_value(link, "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)"))
         return int(settings.get("ttl", PATRONI_WAITS_S)), "Patroni"
-    if found := re.search(r"repmgrd.*?(?:-f|--config-file)[= ]*(\S+)", door.commands):
-        written = door.read(found[1])
+    if match := re.search(r"repmgrd.*?(?:-f|--config-file)[= ]*(\S+)", door.commands):
+        written = door.read(match[1])
         return _repmgr_setting(written, "reconnect_attempts") * _repmgr_setting(written, "reconnect_interval"), "repmgr"
     return 0, ""
 
@@ -111,5 +111,7 @@ def members(servers: RunningServers) -> Members:
             streaming += [os.fsdecode(name) or "no name" for (name,) in link.execute(STANDBYS_QUERY)]
     surplus = max(0, len(streaming) - (len(instances) - 1))
     # The names that match no listed server come first.
-    named = sorted(streaming, key=lambda name: any(one.is_at(name) or one.name.endswith(name) for one in instances))
+    named = sorted(
+        streaming, key=lambda name: any(server.is_at(name) or server.name.endswith(name) for server in instances)
+    )
     return Members([f"a standby ({name})" for name in named[:surplus]])

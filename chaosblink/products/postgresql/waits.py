@@ -198,4 +198,4 @@ def of_pgpool(shown: Mapping[str, str]) -> Iterator[Wait]:
 
 def _checks_differ_by_backend(shown: Mapping[str, str]) -> bool:
     overrides = filter(None, map(_OF_ONE_BACKEND.fullmatch, shown))
-    return any(shown[found.string] != shown[found["general"]] for found in overrides)
+    return any(shown[match.string] != shown[match["general"]] for match in overrides)

@@ -104,8 +104,8 @@ def _server_message(error: BaseException) -> str:
     """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
     if isinstance(error, psycopg.Error) and error.sqlstate:
         return error.diag.message_primary or ""
-    found = SERVER_MESSAGE.search(str(error))
-    return found[1] if found else ""
+    match = SERVER_MESSAGE.search(str(error))
+    return match[1] if match else ""
 
 
 RECONNECT_APART_S = 0.1
@@ -288,7 +288,9 @@ class PostgresqlPath:
         further address of a machine may be a floating one, which the next leader takes over.
         """
         at_address = {
-            one.name for one in self._spec.instances if one.component == "postgresql" and one.address == address
+            server.name
+            for server in self._spec.instances
+            if server.component == "postgresql" and server.address == address
         }
         return at_address.pop() if len(at_address) == 1 else identity
 
@@ -329,7 +331,10 @@ class PatientPostgresql(PostgresqlPath):
         if not self._direct:
             return await super()._connect()
         servers = self._spec.of("postgresql")
-        hosts = {"host": ",".join(one.address for one in servers), "port": ",".join(str(one.port) for one in servers)}
+        hosts = {
+            "host": ",".join(server.address for server in servers),
+            "port": ",".join(str(server.port) for server in servers),
+        }
         if self._spec.services.get("postgresql", Service()).has(ENDPOINT):
             hosts = {}
         return await self._dial(**hosts, target_session_attrs="primary")

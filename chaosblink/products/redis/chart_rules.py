@@ -43,23 +43,23 @@ _OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!ren
 _BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
 
 
-def _repairs(pods: Workload) -> dict[str, Values]:
+def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    count = max(3, pods.replicas)
-    if pods.comes_from("redis-ha-statefulset.yaml"):
+    count = max(3, workload.replicas)
+    if workload.comes_from("redis-ha-statefulset.yaml"):
         return {
             "sentinels": {"replicas": count, "sentinel": {"quorum": count // 2 + 1}},
             "replica": {"replicas": count, "redis": {"config": {"min-replicas-to-write": 1}}},
             "volume": {"persistentVolume": {"enabled": True}},
             "chart-budgets": {"podDisruptionBudget": {"maxUnavailable": 1}},
         }
-    if not any(map(pods.comes_from, _BITNAMI)) or "/opt/bitnami/" not in pods.containers[0].everything:
+    if not any(map(workload.comes_from, _BITNAMI)) or "/opt/bitnami/" not in workload.containers[0].everything:
         return {}
     budget = {"create": True, "maxUnavailable": 1, "minAvailable": ""}
     sentinel = {"enabled": True, "quorum": count // 2 + 1}
     watched = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
-    is_old = pods.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in pods.containers[0].mounts
-    is_old = is_old and "empty-dir" not in pods.volumes  # before version 19, the budget is a key of the top level
+    is_old = workload.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in workload.containers[0].mounts
+    is_old = is_old and "empty-dir" not in workload.volumes  # before version 19, the budget is a key of the top level
     lease = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
     with_sentinels: dict[str, Values] = {
         "replica": {"replica": lease},
@@ -68,9 +68,9 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
         "vault-injection": {"replica": {"automountServiceAccountToken": True}},
     }
-    if _OWN_SETTINGS.search("\n".join(pods.containers[0].readable.values())):
+    if _OWN_SETTINGS.search("\n".join(workload.containers[0].readable.values())):
         del with_sentinels["replica"]  # it would replace the user's own `configuration`
-    return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
+    return {"sentinels": watched} | (with_sentinels if workload.comes_from(_BITNAMI[0]) else {})
 
 
 CHART_SUPPORT = ChartSupport(
@@ -105,7 +105,7 @@ def _unreachable(server: Container) -> Violation | Undecided | None:
     if server.words[:1] == ["sleep"]:
         return Violation(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
     binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
-    is_tunnelled = any(re.search("tunnel|proxy|envoy", box.image) for box in server.workload.containers)
+    is_tunnelled = any(re.search("tunnel|proxy|envoy", container.image) for container in server.workload.containers)
     if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
         return _undecided_if_hidden(server) or Violation(
             f"{server} binds only the loopback address", "add the pod's address to `bind`"
@@ -130,21 +130,23 @@ def _watched(release: ChartRelease) -> Iterator[tuple[list[Container], list[Cont
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for servers in release.sets("redis"):
-        values = next(filter(None, (release.repair(box.workload, "sentinels") for box in servers)), None)
+        values = next(filter(None, (release.repair(container.workload, "sentinels") for container in servers)), None)
         if _is_cluster(servers[0]):
             yield Undecided(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
         elif pod_count(servers) == 1:
             yield Violation(f"{names_of(servers)} has one server", values=values)
         elif pod_count(servers) and not electors_of(release, servers, "sentinel"):
             yield Violation(f"no Sentinel watches {names_of(servers)}", values=values)
-        elif all(_setting(box, "(?:replica|slave)-priority") == "0" for box in servers):
+        elif all(_setting(container, "(?:replica|slave)-priority") == "0" for container in servers):
             yield Violation(f"every server of {names_of(servers)} has `replica-priority 0`", "raise the priority")
         else:
             yield HOLDS
     for servers, sentinels in _watched(release):
         yield from map(_unreachable, [*servers, *sentinels])
         for server, name in (
-            (box, name.upper()) for box in servers for name in _RENAMED_FAILOVER_COMMAND.findall(box.everything)
+            (container, name.upper())
+            for container in servers
+            for name in _RENAMED_FAILOVER_COMMAND.findall(container.everything)
         ):
             if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
                 why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
@@ -155,8 +157,8 @@ def candidate(release: ChartRelease) -> ChartFindings:
 
 def _quorum(sentinel: Container) -> int:
     """Return the quorum in a Sentinel's configuration; 0 if the manifests do not show it."""
-    found = re.search(r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.everything)
-    return int(found[1] or found[2]) if found else 0
+    match = re.search(r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.everything)
+    return int(match[1] or match[2]) if match else 0
 
 
 @chart_rule(
@@ -185,12 +187,12 @@ def quorum(release: ChartRelease) -> ChartFindings:
         yield Violation(f"{why}, but the master's {lost} can take one with it", values=values)
 
 
-def _password(box: Container, infix: str = "") -> Value | None:
+def _password(container: Container, infix: str = "") -> Value | None:
     """Return the password that Bitnami's scripts use. A file wins over a variable."""
-    if file := box.variable(f"(REDIS|VALKEY){infix}_PASSWORD_FILE"):
-        return box.files.get(file, Value(None, f"the file {file}"))
+    if file := container.variable(f"(REDIS|VALKEY){infix}_PASSWORD_FILE"):
+        return container.files.get(file, Value(None, f"the file {file}"))
     pattern = f"(REDIS|VALKEY){infix}_PASSWORD"
-    return next((one for name, one in box.variables.items() if re.fullmatch(pattern, name)), None)
+    return next((value for name, value in container.variables.items() if re.fullmatch(pattern, name)), None)
 
 
 @chart_rule(
@@ -247,7 +249,7 @@ def _compared(server: Container, own: Value | None, others: dict[str, Value | No
     experiment=ISOLATE,
 )
 def lone_master(release: ChartRelease) -> ChartFindings:
-    for server in (box for servers, _ in _watched(release) for box in servers):
+    for server in (container for servers, _ in _watched(release) for container in servers):
         if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
             values = release.repair(server.workload, "replica")
             yield _undecided_if_hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
@@ -280,7 +282,7 @@ def spare_replica(release: ChartRelease) -> ChartFindings:
     experiment="redis-master-restart",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (box for servers, _ in _watched(release) for box in servers):
+    for server in (container for servers, _ in _watched(release) for container in servers):
         if not server.keeps():
             values = release.repair(server.workload, "volume")
             yield Violation(f"the data of {server} is on no volume claim", values=values)
@@ -300,8 +302,10 @@ def persistence(release: ChartRelease) -> ChartFindings:
 )
 def service(release: ChartRelease) -> ChartFindings:
     is_clustered = any(map(_is_cluster, release.of_kind("redis")))
-    for pods, wrong in () if is_clustered else misdirected(release, "redis", ""):
-        asks = any(one.kind == "sentinel" or "sentinel" in one.scheme for one in release.addresses[pods])
-        asks = asks or any(_USES_SENTINELS.search(box.everything) for box in pods.containers)
-        is_sentinel = any(box.kind == "sentinel" for box in pods.containers)
+    for workload, wrong in () if is_clustered else misdirected(release, "redis", ""):
+        asks = any(
+            address.kind == "sentinel" or "sentinel" in address.scheme for address in release.addresses[workload]
+        )
+        asks = asks or any(_USES_SENTINELS.search(container.everything) for container in workload.containers)
+        is_sentinel = any(container.kind == "sentinel" for container in workload.containers)
         yield HOLDS if asks or is_sentinel else wrong

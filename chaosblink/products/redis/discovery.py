@@ -61,7 +61,9 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
                 Member("", each["ip"], int(each["port"])): each.get("slave-priority") for each in by_id.values()
             }
             own = [Member(sentinel.name)] if servers.name == sentinels.name else []
-            return own + [one for one in priorities if priorities[one] != "0" or any(map(one.is_listed_as, answering))]
+            return own + [
+                member for member in priorities if priorities[member] != "0" or any(map(member.is_listed_as, answering))
+            ]
     return []
 
 
@@ -153,7 +155,7 @@ def _logged_in(
         options |= {"ssl": True, "ssl_check_hostname": False}
         options |= {"ssl_cert_reqs": "none" if from_url[TLS] == "unverified" else "required"}
         if from_url[TLS] != "unverified":
-            names = list(dict.fromkeys(each.host for each in known)) if from_url[TLS] == "yes" else []
+            names = list(dict.fromkeys(member.host for member in known)) if from_url[TLS] == "yes" else []
             options["redis_connect_func"] = partial(certificates.log_in, from_url.get(CA, ""), names)
     logins = [_account_keys(from_url, source)] if secrets[source] else []
     if source == _OF_SENTINELS and any("username" in each for each in logins):

@@ -73,7 +73,7 @@ class Failover:
     def __init__(self, servers: Servers) -> None:
         servers.need_single_servers()
         self.leader, self._servers = servers.leader.name, servers
-        self.states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
+        self.states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
         if not sentinels.instances():
             raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
@@ -83,24 +83,26 @@ class Failover:
             raise next(iter(quietly.gaps), ConnectionError("no Sentinel runs"))
         if servers.gaps:
             raise servers.gaps.pop()
-        watching = {one: by_master[name] for one, by_master in views.items() if by_master[name].master}
-        self.views = {one: view for one, view in watching.items() if self.name_of(view.master) == self.leader}
-        self.astray = {one: view.master for one, view in watching.items() if one not in self.views}
+        watching = {server_name: by_master[name] for server_name, by_master in views.items() if by_master[name].master}
+        self.views = {name: view for name, view in watching.items() if self.name_of(view.master) == self.leader}
+        self.astray = {name: view.master for name, view in watching.items() if name not in self.views}
         aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
         self._orders = (*PROMOTION, ABORT) if aborts else PROMOTION
 
     def name_of(self, entry: Fields) -> str:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
-        by_id = (name for name, its in self.states.items() if its.info["run_id"] == entry["runid"])
-        by_address = (one.name for one in self._servers.answers if _is_at(one, entry["ip"], int(entry["port"])))
+        by_id = (name for name, state in self.states.items() if state.info["run_id"] == entry["runid"])
+        by_address = (
+            server.name for server in self._servers.answers if _is_at(server, entry["ip"], int(entry["port"]))
+        )
         return next(by_id, "") or next(by_address, address_of(entry))
 
     def reached(self, view: View) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders. It does not list those that are not announced."""
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _INFO_MS]
         reachable = {self.name_of(each): each for each in fresh}
-        for name, its in self.states.items():
-            if its.info.get("replica_announced") == 0 and its.sentinel_users:
+        for name, state in self.states.items():
+            if state.info.get("replica_announced") == 0 and state.sentinel_users:
                 reachable[name] = {}
         return {name: each for name, each in reachable.items() if name != self.leader}
 
@@ -131,7 +133,7 @@ class Failover:
 
     def is_chained(self, name: str) -> bool:
         """Return whether a replica may follow another replica, which hides it from the Sentinels."""
-        return any(its.replicas for other, its in self.states.items() if other not in (name, self.leader))
+        return any(state.replicas for other, state in self.states.items() if other not in (name, self.leader))
 
     @property
     def candidates(self) -> dict[str, State]:
@@ -152,7 +154,7 @@ class Failover:
         if not (hidden := self.states[name].hidden(self._orders)):
             return []
         if files := self._renamings():
-            [server] = (one for one in self._servers.answers if one.name == name)
+            [server] = (server for server in self._servers.answers if server.name == name)
             sent = {(each, file.get(each, each)) for each in hidden for file in files}
             return sorted({each for each, word in sent if self._servers.read(Meaning(word), server) != each})
         if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:

@@ -51,9 +51,9 @@ def unless_data_is_wiped(servers: Servers, states: Mapping[str, State], fix: str
     if len(servers.leaders) != 1 or not (master := states.get(servers.leader.name)):
         return "first let exactly one master lead, then ask again"
     fuller = [
-        one
-        for one, its in states.items()
-        if its.info["master_replid"] != master.info["master_replid"] and its.keys > master.keys
+        name
+        for name, state in states.items()
+        if state.info["master_replid"] != master.info["master_replid"] and state.keys > master.keys
     ]
     if fuller:
         return (
@@ -65,10 +65,10 @@ def unless_data_is_wiped(servers: Servers, states: Mapping[str, State], fix: str
 
 def to_set(states: Mapping[str, State], *settings: str) -> str:
     """Return the commands that change and save settings. Redis 6 takes only one at a time."""
-    if busy := [one for one, its in states.items() if its.is_rewriting]:
+    if busy := [name for name, state in states.items() if state.is_rewriting]:
         return UNFINISHED.format(", ".join(busy))
     commands = ", ".join(f"`CONFIG SET {each}`" for each in settings)
-    return f"on {', '.join(states)}, run {commands} and {how_to_save(*(its.info for its in states.values()))}"
+    return f"on {', '.join(states)}, run {commands} and {how_to_save(*(state.info for state in states.values()))}"
 
 
 def to_grant(name: str, server: State, user: str, rights: list[str]) -> str:
@@ -101,14 +101,14 @@ def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
 
 def to_append(servers: Servers, states: Mapping[str, State]) -> str:
     """Return how to turn the append-only file on. A server that cannot write that file refuses all writes."""
-    if any(its.info.get(name, "ok") != "ok" for its in states.values() for name in SAVES):
+    if any(state.info.get(name, "ok") != "ok" for state in states.values() for name in SAVES):
         return "first repair the disk on which saving fails, then ask again"
-    for one, its in states.items():
-        if 0 < its.info.get("total_system_memory", 0) < 2 * its.info["used_memory"]:
-            return f"first give {one} more memory, because the fork that writes the file can double its use"
+    for server_name, state in states.items():
+        if 0 < state.info.get("total_system_memory", 0) < 2 * state.info["used_memory"]:
+            return f"first give {server_name} more memory, because the fork that writes the file can double its use"
     return servers.if_healthy(
         f"on {', '.join(states)}, one at a time, run `CONFIG SET appendonly yes`, wait until INFO shows no rewrite "
-        f"scheduled, in progress or failed, and then {how_to_save(*(its.info for its in states.values()))}; this forks "
+        f"scheduled, in progress or failed, and then {how_to_save(*(state.info for state in states.values()))}; this forks "
         "the server and writes all data to its disk; never just restart with the new setting, which can lose all data"
     )
 
@@ -120,17 +120,19 @@ def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
     """
     if not servers.is_healthy or servers.gaps:
         return "first bring every server into service, then ask again"
-    values = {one: its.settings[name] for one, its in states.items()}
+    values = {server_name: state.settings[name] for server_name, state in states.items()}
     wanted, caution = values[servers.leader.name], ""
     if name in LIMITS:
         wanted = max(values.values(), key=int) if int(wanted) else wanted
         caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
-    differing = {one: its for one, its in states.items() if values[one] != wanted}
-    for one, its in differing.items():
-        if name.startswith("maxmemory") and its.settings.get("replica-ignore-maxmemory") == "no":
-            return f"first turn replica-ignore-maxmemory on for {one}, which would otherwise evict keys; ask again"
-        if name == "notify-keyspace-events" and values[one] and _has_listeners(its):
-            return f"choose a value that also suits the subscribers of {one}, and give it to every server"
+    differing = {name: state for name, state in states.items() if values[name] != wanted}
+    for server_name, state in differing.items():
+        if name.startswith("maxmemory") and state.settings.get("replica-ignore-maxmemory") == "no":
+            return (
+                f"first turn replica-ignore-maxmemory on for {server_name}, which would otherwise evict keys; ask again"
+            )
+        if name == "notify-keyspace-events" and values[server_name] and _has_listeners(state):
+            return f"choose a value that also suits the subscribers of {server_name}, and give it to every server"
     return to_set(differing, f"{name} {shlex.quote(wanted)}") + caution
 
 

@@ -148,7 +148,7 @@ class State:
 
 def server_names(component: Server) -> str:
     """Return the names of a component's servers, so that a command says where it belongs."""
-    return ", ".join(one.name for one in component.instances())
+    return ", ".join(server.name for server in component.instances())
 
 
 def _refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
@@ -278,11 +278,11 @@ def _deaf_to(link: redis.Redis, info: Fields, account: str, where: str) -> tuple
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
     try:
-        its = State({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
-        clients = link.execute_command("CLIENT LIST") if its.restricted else []
+        state = State({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
+        clients = link.execute_command("CLIENT LIST") if state.restricted else []
         named = [each for each in clients if each["name"].startswith("sentinel-")]
         peers = named or [each for each in clients if each["cmd"] in ("ping", "publish")]
-        users = sorted({each["user"] for each in peers} & {*its.restricted})
+        users = sorted({each["user"] for each in peers} & {*state.restricted})
         return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTING.split()) != "OK")
     except redis.exceptions.NoPermissionError:
         grant = f"`ACL SETUSER {shlex.quote(account or 'default')} +acl|list +acl|dryrun +client|list`"

@@ -72,13 +72,17 @@ def lone_master(servers: Servers) -> Found:
         raise NotChecked(_PROVIDERS)
     states = servers.each(read_state)
     for name in (MIN_REPLICAS, MAX_LAG):
-        if unlimited := [one for one, its in states.items() if its.settings[name] == "0"]:
+        if unlimited := [server_name for server_name, state in states.items() if state.settings[name] == "0"]:
             yield Finding(f"{name} is 0 on {', '.join(unlimited)}", fixes.to_need_a_replica(servers, states))
-    if late := [one for one, its in states.items() if int(its.settings[MAX_LAG]) > _LONGEST_LAG_S]:
+    if late := [name for name, state in states.items() if int(state.settings[MAX_LAG]) > _LONGEST_LAG_S]:
         why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
         yield Finding(why, fixes.to_need_a_replica(servers, states))
-    if states and not late and all("0" not in (x.settings[MIN_REPLICAS], x.settings[MAX_LAG]) for x in states.values()):
-        lag = max(int(its.settings[MAX_LAG]) for its in states.values())
+    if (
+        states
+        and not late
+        and all("0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values())
+    ):
+        lag = max(int(state.settings[MAX_LAG]) for state in states.values())
         yield Unexamined(
             f"whether you can afford to lose about {lag} s of confirmed writes ({MAX_LAG}): Redis is always "
             "asynchronous, so it is READY without may_lose, which an asynchronous PostgreSQL needs"
@@ -96,7 +100,9 @@ def lone_master(servers: Servers) -> Found:
 def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    if without_aof := {one: its for one, its in servers.each(read_state).items() if not its.info["aof_enabled"]}:
+    if without_aof := {
+        name: state for name, state in servers.each(read_state).items() if not state.info["aof_enabled"]
+    }:
         yield Finding(f"appendonly is no on {', '.join(without_aof)}", fixes.to_append(servers, without_aof))
 
 
@@ -111,30 +117,30 @@ def persistence(servers: Servers) -> Found:
 )
 def masterauth(servers: Servers) -> Found:
     states = servers.compared(read_state)
-    for one, its in states.items():
-        others = {name: other for name, other in states.items() if name != one}
-        if refusing := [name for name, other in others.items() if not admits(other, its)]:
-            what = f"wrong for {', '.join(refusing)}" if its.settings["masterauth"] else "empty"
+    for server_name, state in states.items():
+        others = {name: other for name, other in states.items() if name != server_name}
+        if refusing := [name for name, other in others.items() if not admits(other, state)]:
+            what = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
-            fix = _to_log_in(one, states) if len(refusing) == len(others) and not servers.unlisted else ""
-            yield Finding(f"masterauth of {one} is {what}", fixes.unless_data_is_wiped(servers, states, fix))
+            fix = _to_log_in(server_name, states) if len(refusing) == len(others) and not servers.unlisted else ""
+            yield Finding(f"masterauth of {server_name} is {what}", fixes.unless_data_is_wiped(servers, states, fix))
     yield from _refused_copies(servers, states)
 
 
 def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
     """Yield why a server could not replicate from another, although the passwords fit."""
-    for why in differences({one: its.settings for one, its in states.items()}, ["tls-replication"]):
+    for why in differences({name: state.settings for name, state in states.items()}, ["tls-replication"]):
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
-    for one, its in states.items():
-        for user in sorted({replication_user(other) for name, other in states.items() if name != one}):
-            if hidden := its.hidden(COPYING):
+    for server_name, state in states.items():
+        for user in sorted({replication_user(other) for name, other in states.items() if name != server_name}):
+            if hidden := state.hidden(COPYING):
                 fix = f"protect it with an ACL in place of rename-command; {fixes.RESTARTS}"
-                yield Finding(f"{one} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
-            elif rights := its.denied(user, COPYING):
-                own = f"if only replicas use it, {fixes.to_grant(one, its, user, rights)}"
+                yield Finding(f"{server_name} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
+            elif rights := state.denied(user, COPYING):
+                own = f"if only replicas use it, {fixes.to_grant(server_name, state, user, rights)}"
                 fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
                 yield Finding(
-                    f"the user {user} lacks {' '.join(rights)} on {one}",
+                    f"the user {user} lacks {' '.join(rights)} on {server_name}",
                     fixes.unless_data_is_wiped(servers, states, fix),
                 )
 
@@ -172,8 +178,10 @@ def _saved_settings(servers: Servers) -> Found:
         for name, server_state in changed.items()
         if "selector" not in servers.entry
     }
-    asked = [one for one in servers.answers if files.get(one.name)]
-    saved = replace(servers, gaps=[]).each(lambda redis, one: saved_settings(redis, one, files[one.name]), asked)
+    asked = [server for server in servers.answers if files.get(server.name)]
+    saved = replace(servers, gaps=[]).each(
+        lambda redis, server: saved_settings(redis, server, files[server.name]), asked
+    )
     for name, server_state in changed.items():
         if (file := saved.get(name)) is None:
             yield Unexamined(f"whether the changed settings of {name} were saved")
@@ -195,13 +203,13 @@ def _saved_settings(servers: Servers) -> Found:
 )
 def same_settings(servers: Servers) -> Found:
     states = servers.compared(read_state)
-    infos = {one: its.info | {"modules": _modules(its)} for one, its in states.items()}
+    infos = {name: state.info | {"modules": _modules(state)} for name, state in states.items()}
     restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {fixes.RESTARTS}")
     yield from (
         Finding(str(why), restart) for why in differences(infos, ("redis_version", "valkey_version", "modules"))
     )
     try:
-        settings = {one: its.settings for one, its in states.items()}
+        settings = {name: state.settings for name, state in states.items()}
     except NotChecked:
         yield from differences(infos, ("maxmemory", "maxmemory_policy"))
         raise
@@ -224,15 +232,15 @@ def _modules(server: State) -> str:
 )
 def users(servers: Servers) -> Found:
     states = servers.compared(read_state)
-    known = {one: its.users for one, its in states.items()}
+    known = {name: state.users for name, state in states.items()}
     for user in sorted(set().union(*known.values())):
-        leads = [one.name for one in servers.leaders if user in known.get(one.name, ())]
+        leads = [server.name for server in servers.leaders if user in known.get(server.name, ())]
         fix = _to_copy_user(user, leads[0], states) if leads and servers.is_healthy else ""
         if lacking := [one for one in known if user not in known[one]]:
             yield Finding(f"the user {user} is missing on {', '.join(lacking)}", fix)
         elif len({each[user] for each in known.values()}) > 1:
             yield Finding(f"the passwords of the user {user} differ between the servers", fix)
-        elif len({frozenset(its.acl[user]) - _IRRELEVANT for its in states.values()}) > 1:
+        elif len({frozenset(state.acl[user]) - _IRRELEVANT for state in states.values()}) > 1:
             yield f"the rights of the user {user} differ between the servers"
 
 
@@ -242,8 +250,8 @@ _IRRELEVANT = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-pay
 
 def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
-    passwords = {one: value.users.get(user, frozenset()) for one, value in states.items()}
-    lacking = [one for one, value in passwords.items() if value < passwords[master]]
+    passwords = {name: value.users.get(user, frozenset()) for name, value in states.items()}
+    lacking = [name for name, value in passwords.items() if value < passwords[master]]
     if any({*states[one].acl.get(user, ())} - {*states[master].acl[user]} for one in lacking):
         return ""
     if not lacking or any("nopass" in value for value in passwords.values()):
@@ -267,7 +275,9 @@ def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     experiment="redis-all-kill",
 )
 def saving(servers: Servers) -> Found:
-    for one, its in servers.each(read_state).items():
-        if not its.info.keys() & SAVES:
+    for server_name, state in servers.each(read_state).items():
+        if not state.info.keys() & SAVES:
             raise NotChecked("INFO does not tell whether saving works")
-        yield from (f"{name} of {one} is {its.info[name]}" for name in SAVES if its.info.get(name, "ok") != "ok")
+        yield from (
+            f"{name} of {server_name} is {state.info[name]}" for name in SAVES if state.info.get(name, "ok") != "ok"
+        )

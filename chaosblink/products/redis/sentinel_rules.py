@@ -128,7 +128,7 @@ def _why_it_cannot_lead(servers: Servers, master: str, sentinel: str, views: Vie
 def _to_regain_quorum(servers: Servers, master: str, view: View, views: Views) -> str:
     """Return the next step for a Sentinel without a quorum; empty if no command is both safe and enough."""
     # After a reset, a Sentinel learns of the replicas only from a live master, so every server must be in service.
-    stores = [store for each in views.values() for store in (each.master, *each.replicas)]
+    stores = [store for view in views.values() for store in (view.master, *view.replicas)]
     if not servers.is_healthy or servers.gaps or not all(store and is_reached(store) for store in stores):
         return "first bring every server and Sentinel into service, then ask again"
     if not all(store["flags"] == "master" or store.get("master-link-status") == "ok" for store in stores):

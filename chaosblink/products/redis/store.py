@@ -150,13 +150,13 @@ class Redis(Store):
         with self._sentinel(self.spec.of("sentinel")[0]) as link:
             named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
         aliases = []
-        for other in (each for each in named if not any(one.is_at(each["ip"]) for one in servers)):
+        for other in (each for each in named if not any(server.is_at(each["ip"]) for server in servers)):
             with suppress(redis.RedisError):  # Sentinels remember replicas that are long gone
                 run_id = self._run_id(replace(servers[0], address=other["ip"], port=int(other["port"])))
                 aliases += [
-                    replace(one, address=other["ip"], port=int(other["port"]))
-                    for one in servers
-                    if self._run_id(one) == run_id
+                    replace(server, address=other["ip"], port=int(other["port"]))
+                    for server in servers
+                    if self._run_id(server) == run_id
                 ]
         return aliases
 
@@ -294,11 +294,11 @@ class _Sentinels(Sentinel):
 
     def __init__(self, spec: Spec, **options: Any) -> None:
         self._spec, self._known = spec, spec.of("sentinel")
-        super().__init__([(each.address, each.port) for each in self._known], **options)
+        super().__init__([(server.address, server.port) for server in self._known], **options)
 
     def discover_master(self, service_name: str) -> Any:
         if (now := self._spec.of("sentinel")) != self._known:
-            addresses = [(each.address, each.port) for each in now]
+            addresses = [(server.address, server.port) for server in now]
             self._known, self.sentinels = now, Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
         return reached_at(self._spec.of("redis"), *super().discover_master(service_name))
 

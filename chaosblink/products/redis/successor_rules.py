@@ -46,9 +46,11 @@ _TO_BE_REACHED = "check replica-announce-ip and -port, the Sentinels' auth-pass,
 )
 def candidate(servers: Servers) -> Found:
     replicas = {
-        one.name: servers.read(read_state, one) for one in servers.followers if not servers.answers[one].trouble
+        server.name: servers.read(read_state, server)
+        for server in servers.followers
+        if not servers.answers[server].trouble
     }
-    if all(its.info.get("slave_priority") == 0 for its in replicas.values()):
+    if all(state.info.get("slave_priority") == 0 for state in replicas.values()):
         servers.need_all_listed()
         if not replicas:
             yield f"{servers.leader.name} has no working replica"
@@ -56,16 +58,16 @@ def candidate(servers: Servers) -> Found:
         yield Finding("replica-priority is 0 on every replica", _to_admit(servers, replicas))
         return
     failover = Failover(servers)
-    for one, master in failover.astray.items():
-        why = f"{one} watches {address_of(master)}, which is not {failover.leader}"
+    for server_name, master in failover.astray.items():
+        why = f"{server_name} watches {address_of(master)}, which is not {failover.leader}"
         fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
         yield (Risk if failover.views else Finding)(why, fix)
     if not failover.views and not failover.astray:
         yield Finding(f"no Sentinel watches {failover.leader}", "correct sentinel.master")
-    for one, view in failover.views.items():
+    for server_name, view in failover.views.items():
         if not failover.choice(view):
             tried = ", ".join(sorted(address_of(each) for each in view.replicas if not is_reached(each)))
-            why = f"{one} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
+            why = f"{server_name} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
             yield Finding(why, _TO_BE_REACHED)
     names = tuple(failover.candidates)
     for stale in (name for name in names if not failover.follows(name)):
@@ -79,7 +81,7 @@ def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
     An operator may hold a replica back until it has the data.
     """
     replication_id = servers.read(read_state, servers.leader).info["master_replid"]
-    if not (own := {name: its for name, its in replicas.items() if its.info["master_replid"] == replication_id}):
+    if not (own := {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}):
         return f"first let a replica follow {servers.leader.name}, then ask again"
     fix = fixes.to_set(own, "replica-priority 100")
     return fixes.unless_failover_pending(servers, f"{fix}; leave out any that must never lead")
@@ -152,20 +154,20 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
 def spare_replica(servers: Servers) -> Found:
     if len(servers.answers) < 2:
         servers.compared(read_state)  # it raises the reason
-    states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
+    states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
     remaining = len(servers.followers) + servers.unlisted - 1
-    demanding = {name: its for name, its in states.items() if _replicas_needed(its) > remaining}
+    demanding = {name: state for name, state in states.items() if _replicas_needed(state) > remaining}
     fix = ""
     if remaining > 0 and demanding:  # the present value may be all that stops a master which is cut off
         fix = fixes.unless_failover_pending(
             servers, f"add a replica, or {fixes.to_set(demanding, f'{MIN_REPLICAS} {remaining}')}"
         )
-    yield from (Risk(_too_few(its, remaining), fix) for its in demanding.values())
+    yield from (Risk(_too_few(state, remaining), fix) for state in demanding.values())
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)
-        for name, its in failover.candidates.items():
-            if _replicas_needed(its) and _replicas_needed(its) > (left := failover.replicas_of(name)):
-                yield Finding(_too_few(its, left), fix if left == remaining else "")
+        for name, state in failover.candidates.items():
+            if _replicas_needed(state) and _replicas_needed(state) > (left := failover.replicas_of(name)):
+                yield Finding(_too_few(state, left), fix if left == remaining else "")
 
 
 def _replicas_needed(server: State) -> int:
@@ -187,14 +189,14 @@ def _too_few(server: State, left: int) -> str:
     step=Step.COMMIT,
 )
 def room(servers: Servers) -> Found:
-    for name, its in Failover(servers).candidates.items():
-        info = its.info
+    for name, state in Failover(servers).candidates.items():
+        info = state.info
         is_full = 0 < info["maxmemory"] < info["used_memory"] - info.get("mem_not_counted_for_evict", 0)
         expiring = any(isinstance(each, dict) and each.get("expires") for each in info.values())
         if is_full and not info["maxmemory_policy"].startswith(("allkeys", "volatile") if expiring else "allkeys"):
             why = f"{name} holds more than its maxmemory of {info['maxmemory_human']}, which only a replica may"
             yield Finding(why, "raise its maxmemory, if the machine has room")
-        if info["aof_last_write_status"] != "ok" or (info["rdb_last_bgsave_status"] != "ok" and _must_save(its)):
+        if info["aof_last_write_status"] != "ok" or (info["rdb_last_bgsave_status"] != "ok" and _must_save(state)):
             yield f"{name} cannot save"
 
 

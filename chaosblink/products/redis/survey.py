@@ -59,7 +59,7 @@ def _ask_server(link: redis.Redis) -> Told:
 
 def watching(sentinel: Told, servers: list[Told]) -> Told:
     """Return a Sentinel's answer with the name and the timeout under which it watches these servers."""
-    identities = {each.identity for each in servers if each.identity}
+    identities = {report.identity for report in servers if report.identity}
     fitting = {name: waits for name, (runid, waits) in sentinel.facts.items() if runid in identities or not identities}
     if not fitting:
         return replace(sentinel, outsider="it watches another master") if sentinel.facts else sentinel
@@ -112,7 +112,7 @@ def sentinels(servers: RunningServers) -> Members:
                 knows = f"{instance.name} knows {len(others)} other Sentinels, but the file names {len(instances) - 1}"
                 return Members(problems=[f"{knows}; they must watch one master and reach each other"], may_pass=True)
             if surplus := len(others) + 1 - len(instances):
-                named = [each for each in others if not any(_is_entry_of(one, each) for one in instances)]
+                named = [each for each in others if not any(_is_entry_of(server, each) for server in instances)]
                 return Members([authority(each["ip"], each["port"]) for each in named or others][:surplus])
     return Members()
 

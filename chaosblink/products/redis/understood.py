@@ -53,15 +53,15 @@ _BLOCKS = "if a host name vanishes with its server, each DNS lookup can block a 
 def of_servers(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotApplicable
-    states = servers.each(read_state, [one for one, answer in servers.answers.items() if answer.role])
-    for one, its in states.items():
-        yield from _states_of(one, its.info)
-    for one, its in states.items():
-        yield from (NotUnderstood(name, one, why) for name, why in settings.doubts(its).items())
+    states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
+    for server_name, state in states.items():
+        yield from _states_of(server_name, state.info)
+    for server_name, state in states.items():
+        yield from (NotUnderstood(name, server_name, why) for name, why in settings.doubts(state).items())
     for name in settings.ALIKE:
-        if len({its.settings[name] for its in states.values() if name in its.settings}) > 1:
+        if len({state.settings[name] for state in states.values() if name in state.settings}) > 1:
             yield NotUnderstood(name, why="it differs between the servers, so a new master may refuse the others")
-    for leader in (states[one.name] for one in servers.leaders if one.name in states):
+    for leader in (states[server.name] for server in servers.leaders if server.name in states):
         yield from _without_room(leader, states)
 
 
@@ -77,10 +77,10 @@ def _states_of(one: str, info: Fields) -> Found:
 
 def _without_room(leader: State, states: dict[str, State]) -> Found:
     """Yield each replica that could not take the master's clients besides its own."""
-    for one, its in states.items():
-        clients = its.info["connected_clients"] + leader.info["connected_clients"]
-        if its is not leader and clients > int(its.settings["maxclients"]):
-            yield NotUnderstood("connected_clients", one, "its own clients and the master's exceed its maxclients")
+    for name, state in states.items():
+        clients = state.info["connected_clients"] + leader.info["connected_clients"]
+        if state is not leader and clients > int(state.settings["maxclients"]):
+            yield NotUnderstood("connected_clients", name, "its own clients and the master's exceed its maxclients")
 
 
 def _own_settings(sentinels: Sentinel, server: Instance) -> Fields | None:
@@ -114,7 +114,7 @@ def of_sentinels(servers: Servers) -> Found:
     for _, every in views_by_master(servers):
         views = {name: view for name, view in every.items() if view.master}
         for name, view in views.items():
-            yield from (each._replace(server=name) for each in _of_view(view, len(views)))
+            yield from (setting._replace(server=name) for setting in _of_view(view, len(views)))
         yield from _between(views)
         yield from _names(servers, views, own)
 

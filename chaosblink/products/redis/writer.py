@@ -190,7 +190,7 @@ class RedisPath(Path):
         """Look for the master again; `host` is how the Sentinels call the one that has failed."""
         if self._master:
             name = self._spec.name_of("redis", host)
-            self._master.doubt(next((one.address for one in self._spec.of("redis") if one.name == name), host))
+            self._master.doubt(next((server.address for server in self._spec.of("redis") if server.name == name), host))
 
     def _server(self, link: Connection) -> str:
         """Return the name of the server at the other end of a connection; empty if a proxy hides it."""

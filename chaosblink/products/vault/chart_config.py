@@ -67,7 +67,7 @@ def storage_of(server: Container) -> tuple[str, dict[str, Any]]:
 
 def listeners_of(server: Container) -> list[tuple[str, str]]:
     """Return the scheme and address of each TCP listener; none if a sidecar or unseen settings may add another."""
-    if server.unseen or any(box.ports for box in server.workload.containers if box is not server):
+    if server.unseen or any(container.ports for container in server.workload.containers if container is not server):
         return []
     found = [one for kind, one in blocks(server, "listener") if kind == "tcp"]
     return [("http" if is_on(one, "tls_disable") else "https", text_at(one, "address")) for one in found]

@@ -53,11 +53,11 @@ _PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlo
 """A configuration with only these keys is the chart's default, which a repair may replace as a whole."""
 
 
-def _repairs(pods: Workload) -> dict[str, Values]:
+def _repairs(workload: Workload) -> dict[str, Values]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if pods.comes_from("injector-deployment.yaml"):
+    if workload.comes_from("injector-deployment.yaml"):
         return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
-    if not (pods.comes_from("server-statefulset.yaml") and pods.labels.get("component") == "server"):
+    if not (workload.comes_from("server-statefulset.yaml") and workload.labels.get("component") == "server"):
         return {}
     repairs: dict[str, Values] = {
         "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
@@ -65,22 +65,24 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
         "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
     }
-    server = pods.containers[0]
+    server = workload.containers[0]
     storage, settings = storage_of(server)
     keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
     listeners = [one.keys() - {"address", "cluster_address"} for _, one in blocks(server, "listener")]
     is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
     if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
-        raft = {"enabled": True, "config": _raft_config(pods, "openbao" if server.name == "openbao" else "vault")}
-        repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, pods.replicas), "raft": raft}}}
+        raft = {"enabled": True, "config": _raft_config(workload, "openbao" if server.name == "openbao" else "vault")}
+        repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, workload.replicas), "raft": raft}}}
     elif storage == "raft":
         repairs["three"] = {"server": {"ha": {"replicas": 3}}}
     return repairs
 
 
-def _raft_config(pods: Workload, home: str) -> str:
+def _raft_config(workload: Workload, home: str) -> str:
     """Return the chart's default for Raft, with every server as a way to join."""
-    peers = [f"{pods.name}-{n}.{text_at(pods.object.spec, 'serviceName')}" for n in range(max(3, pods.replicas))]
+    peers = [
+        f"{workload.name}-{n}.{text_at(workload.object.spec, 'serviceName')}" for n in range(max(3, workload.replicas))
+    ]
     joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
     listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
     storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
@@ -100,7 +102,7 @@ CHART_SUPPORT = ChartSupport(
     fix="use Raft, with a volume claim and `retry_join`; if another release runs that Consul, turn this rule off",
 )
 def storage(release: ChartRelease) -> ChartFindings:
-    has_consul = any("consul" in box.image for pods in release.workloads for box in pods.containers)
+    has_consul = any("consul" in container.image for workload in release.workloads for container in workload.containers)
     for server, undecided in vault_servers(release):
         yield undecided
         kind, settings = storage_of(server)
@@ -125,8 +127,8 @@ def config(release: ChartRelease) -> ChartFindings:
         if is_invalid and "envsubst" not in server.everything:
             yield Violation(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
         yield undecided
-        pods, listeners = server.workload, listeners_of(server)
-        for _, one in () if _is_injected(pods) or pods.init_containers else blocks(server, "listener"):
+        workload, listeners = server.workload, listeners_of(server)
+        for _, one in () if _is_injected(workload) or workload.init_containers else blocks(server, "listener"):
             for key in () if is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
                 if text_at(one, key).startswith("/") and not server.mount_of(text_at(one, key)):
                     yield Violation(f"the {key} of {server} is in none of its volumes")
@@ -136,15 +138,17 @@ def config(release: ChartRelease) -> ChartFindings:
         states = [one for one in states_that_fail(server, "livenessProbe") if one != "sealed" or not has_seal(server)]
         if states and not undecided and storage_of(server)[0] != "inmem":
             why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
-            yield Violation(why, f"probe `{_HEALTH}`", release.repair(pods, "vault-config"))
+            yield Violation(why, f"probe `{_HEALTH}`", release.repair(workload, "vault-config"))
 
 
-def _is_injected(pods: Workload) -> bool:
-    return _annotation(pods, "agent-inject") == "true"
+def _is_injected(workload: Workload) -> bool:
+    return _annotation(workload, "agent-inject") == "true"
 
 
-def _annotation(pods: Workload, name: str) -> str:
-    return pods.annotations.get(f"vault.hashicorp.com/{name}") or pods.annotations.get(f"openbao.org/{name}", "")
+def _annotation(workload: Workload, name: str) -> str:
+    return workload.annotations.get(f"vault.hashicorp.com/{name}") or workload.annotations.get(
+        f"openbao.org/{name}", ""
+    )
 
 
 @chart_rule(
@@ -155,21 +159,26 @@ def _annotation(pods: Workload, name: str) -> str:
     fix="set `automountServiceAccountToken: true`",
 )
 def injection(release: ChartRelease) -> ChartFindings:
-    for pods in filter(_is_injected, release.workloads):
+    for workload in filter(_is_injected, release.workloads):
         yield HOLDS
-        account = release.find("ServiceAccount", pods.namespace, text_at(pods.spec, "serviceAccountName"))
-        key, paths = "automountServiceAccountToken", [path for box in pods.containers for path in box.mounts]
-        has_token = (text_at(pods.spec, key) or text_at(account and account.data, key)) != "false"
-        has_own = _annotation(pods, "agent-service-account-token-volume-name") or "serviceaccount" in " ".join(paths)
-        if not (has_token or has_own) and _annotation(pods, "auth-type") in ("", "kubernetes"):
-            why = f"{pods} has no service account token, so the injector denies its pods"
-            yield Violation(why, values=release.repair(pods, "vault-injection"))
-        folder = _annotation(pods, "secret-volume-path") or "/vault/secrets"
+        account = release.find("ServiceAccount", workload.namespace, text_at(workload.spec, "serviceAccountName"))
+        key, paths = (
+            "automountServiceAccountToken",
+            [path for container in workload.containers for path in container.mounts],
+        )
+        has_token = (text_at(workload.spec, key) or text_at(account and account.data, key)) != "false"
+        has_own = _annotation(workload, "agent-service-account-token-volume-name") or "serviceaccount" in " ".join(
+            paths
+        )
+        if not (has_token or has_own) and _annotation(workload, "auth-type") in ("", "kubernetes"):
+            why = f"{workload} has no service account token, so the injector denies its pods"
+            yield Violation(why, values=release.repair(workload, "vault-injection"))
+        folder = _annotation(workload, "secret-volume-path") or "/vault/secrets"
         # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
-        if folder in paths and not _annotation(pods, "agent-inject-containers"):
-            yield Violation(f"{pods} mounts {folder}, which the injector mounts a second time", "remove that mount")
-        for name in (name for name, value in pods.annotations.items() if value.startswith("{{`{{")):
-            why = f"the annotation {name} of {pods} is still escaped, so the agent writes the template itself"
+        if folder in paths and not _annotation(workload, "agent-inject-containers"):
+            yield Violation(f"{workload} mounts {folder}, which the injector mounts a second time", "remove that mount")
+        for name in (name for name, value in workload.annotations.items() if value.startswith("{{`{{")):
+            why = f"the annotation {name} of {workload} is still escaped, so the agent writes the template itself"
             yield Violation(why, "do not escape an annotation that the chart does not pass through `tpl`")
 
 
@@ -184,16 +193,16 @@ def injection(release: ChartRelease) -> ChartFindings:
 def quorum(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
         yield undecided
-        pods = server.workload
+        workload = server.workload
         kind, settings = (blocks(server, "ha_storage") or [storage_of(server)])[0]
-        values = release.repair(pods, "raft") or release.repair(pods, "three")
-        if pods.replicas == 1:
+        values = release.repair(workload, "raft") or release.repair(workload, "three")
+        if workload.replicas == 1:
             yield Violation(f"{server} has one server", values=values)
         elif kind in _WITHOUT_HA:
             yield Violation(f"the {kind} storage of {server} does not support HA", values=values)
         elif kind in _OPT_IN_HA and not is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
             yield Violation(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
-        elif kind == "raft" and pods.replicas == 2:
+        elif kind == "raft" and workload.replicas == 2:
             yield Violation(f"{server} has two voters, and one is no majority", values=values)
 
 
@@ -207,11 +216,11 @@ def quorum(release: ChartRelease) -> ChartFindings:
 )
 def join(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
-        pods, (kind, settings) = server.workload, storage_of(server)
+        workload, (kind, settings) = server.workload, storage_of(server)
         if undecided:
             yield undecided
-        elif kind == "raft" and pods.replicas > 1:
-            values = release.repair(pods, "raft")
+        elif kind == "raft" and workload.replicas > 1:
+            values = release.repair(workload, "raft")
             yield Violation(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
             node_id = text_at(settings, "node_id")
             if node_id and not re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id)) and _is_as_written(server):
@@ -221,22 +230,27 @@ def join(release: ChartRelease) -> ChartFindings:
 
 def _unjoinable(release: ChartRelease, server: Container) -> str:
     """Return why the `retry_join` of a server does not lead to its leader; empty if it may."""
-    pods, settings = server.workload, storage_of(server)[1]
+    workload, settings = server.workload, storage_of(server)[1]
     joins = blocks_under(settings, "retry_join")
     if any("auto_join" in one for one in joins) or text_at(settings, "retry_join"):
         return ""
     urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
     hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
     if not hosts:
-        near = [box for one in release.workloads if one.is_job or one is pods for box in one.containers]
-        is_scripted = any("raft join" in box.everything for box in near)
+        near = [
+            container
+            for other_workload in release.workloads
+            if other_workload.is_job or other_workload is workload
+            for container in other_workload.containers
+        ]
+        is_scripted = any("raft join" in container.everything for container in near)
         return "" if is_scripted else f"{server} has no `retry_join`, so each server must be joined by hand"
     if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):
         return f"the `retry_join` of {server} names only one server, which may be down"
-    if all(_is_no_peer(release, pods, host) for host in hosts):
-        return f"no `retry_join` of {server} names one of its pods, such as {pods.name}-0"
+    if all(_is_no_peer(release, workload, host) for host in hosts):
+        return f"no `retry_join` of {server} names one of its pods, such as {workload.name}-0"
     # Compare schemes and ports, both in the form "https on port 8200".
-    peer = re.escape(f"{pods.name}-") + r"\d+" + re.escape(f".{text_at(pods.object.spec, 'serviceName')}")
+    peer = re.escape(f"{workload.name}-") + r"\d+" + re.escape(f".{text_at(workload.object.spec, 'serviceName')}")
     used = {re.sub(rf"://{peer}(\.[\w.-]+)?:", " on port ", url) for url in urls}
     served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in listeners_of(server)}
     if served and not used & served and all(re.fullmatch(r"https? on port \d+", one) for one in used | served):
@@ -261,10 +275,10 @@ def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
         yield HOLDS if is_published else Violation(why, "set `publishNotReadyAddresses: true` in that Service")
 
 
-def _is_no_peer(release: ChartRelease, pods: Workload, host: str) -> bool:
+def _is_no_peer(release: ChartRelease, workload: Workload, host: str) -> bool:
     """Return whether a host has the form of a pod's DNS name, but names no pod of this workload."""
-    found = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
-    return bool(found and (found[1] != pods.name or not release.find("Service", pods.namespace, found[2])))
+    match = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
+    return bool(match and (match[1] != workload.name or not release.find("Service", workload.namespace, match[2])))
 
 
 def _is_as_written(server: Container) -> bool:
@@ -282,8 +296,15 @@ def _is_as_written(server: Container) -> bool:
     experiment=KILL,
 )
 def auto_unseal(release: ChartRelease) -> ChartFindings:
-    helpers = [box for pods in release.workloads if pods.object.kind != "Job" for box in pods.containers]
-    has_unsealer = any(re.search("operator unseal|sys/unseal|bank-vaults|unsealer", box.everything) for box in helpers)
+    helpers = [
+        container
+        for workload in release.workloads
+        if workload.object.kind != "Job"
+        for container in workload.containers
+    ]
+    has_unsealer = any(
+        re.search("operator unseal|sys/unseal|bank-vaults|unsealer", container.everything) for container in helpers
+    )
     for server, undecided in vault_servers(release):
         if has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
             yield HOLDS
@@ -323,20 +344,26 @@ def persistence(release: ChartRelease) -> ChartFindings:
 )
 def service(release: ChartRelease) -> ChartFindings:
     used = {address.found_in(release) for found in release.addresses.values() for address in found}
-    routes = " ".join(str(one.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for one in release.every(kind))
+    routes = " ".join(
+        str(resource.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for resource in release.every(kind)
+    )
     for server, undecided in vault_servers(release):
-        for one in (one for one in release.every("Service") if server.workload in release.behind(one)):
-            selector = texts_at(one.spec, "selector")
+        for resource in (
+            resource for resource in release.every("Service") if server.workload in release.behind(resource)
+        ):
+            selector = texts_at(resource.spec, "selector")
             label = next((key for key in selector if key.endswith("-active") and selector[key] == "true"), "")
             if not label:
                 continue
             yield undecided
             if not undecided and "kubernetes" not in dict(blocks(server, "service_registration")):
-                why = f"the {one} selects the label {label}, which {server} sets only with `service_registration`"
+                why = f"the {resource} selects the label {label}, which {server} sets only with `service_registration`"
                 values = release.repair(server.workload, "raft") if storage_of(server)[0] == "raft" else None
                 yield Violation(why, values=values)
-            elif one.spec.get("publishNotReadyAddresses") is True and (one in used or f"'{one.name}'" in routes):
-                why = f"the {one} includes pods that are not ready, so it keeps a dead leader"
+            elif resource.spec.get("publishNotReadyAddresses") is True and (
+                resource in used or f"'{resource.name}'" in routes
+            ):
+                why = f"the {resource} includes pods that are not ready, so it keeps a dead leader"
                 values = release.repair(server.workload, "vault-service")
                 yield Violation(why, "set `publishNotReadyAddresses: false`", values)
 
@@ -350,11 +377,15 @@ def service(release: ChartRelease) -> ChartFindings:
 )
 def injector(release: ChartRelease) -> ChartFindings:
     hooks = [
-        hook for one in release.every("MutatingWebhookConfiguration") for hook in mappings_at(one.data, "webhooks")
+        hook
+        for resource in release.every("MutatingWebhookConfiguration")
+        for hook in mappings_at(resource.data, "webhooks")
     ]
     for hook in hooks if any(map(_is_injected, release.workloads)) else ():
         place = mapping_at(hook, "clientConfig", "service")
-        found = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
-        for pods in release.behind(found) if found and re.match("vault|openbao", text_at(hook, "name")) else ():
-            why = f"{pods} has one pod, and its webhook has `failurePolicy: {text_at(hook, 'failurePolicy') or 'Fail'}`"
-            yield Violation(why, values=release.repair(pods, "vault-injector")) if pods.replicas == 1 else HOLDS
+        resource = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
+        for workload in (
+            release.behind(resource) if resource and re.match("vault|openbao", text_at(hook, "name")) else ()
+        ):
+            why = f"{workload} has one pod, and its webhook has `failurePolicy: {text_at(hook, 'failurePolicy') or 'Fail'}`"
+            yield Violation(why, values=release.repair(workload, "vault-injector")) if workload.replicas == 1 else HOLDS

@@ -124,7 +124,7 @@ def _cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tuple[str,
 
 def _is_local_proxy(client: httpx.Client, url: Url, found: list[Member], seal: dict[str, Any], name: str) -> bool:
     """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
-    for member in (each for each in found if seal.get("cluster_id") and runs_here(_PROGRAM, each)):
+    for member in (member for member in found if seal.get("cluster_id") and runs_here(_PROGRAM, member)):
         page = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
         for certified in dict.fromkeys([name, member.host]):
             with suppress(httpx.HTTPError, LookupError, ValueError):
@@ -170,7 +170,7 @@ def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any
 
 def _service(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
     """Return a load balancer's address if the servers' certificates have its name; otherwise every server's own."""
-    every, (host, port) = [authority(each.host, each.port) for each in found], url.hosts[0]
+    every, (host, port) = [authority(member.host, member.port) for member in found], url.hosts[0]
     if is_a_member(host, port, found):
         return every
     for server in every if url.scheme == "https" and not has_name else ():

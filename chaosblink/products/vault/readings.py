@@ -94,7 +94,7 @@ def members(vault: Vault, leader: Instance) -> list[RaftMember]:
     configured, read_health, followers = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
     with suppress(NotChecked, ValueError):  # autopilot may be turned off
         read_health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
-    others = [one for one in vault.instances() if one != leader]
+    others = [server for server in vault.instances() if server != leader]
     for each in (each for each in configured if not each["leader"]):
         listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *client_address(each))
         status = read_health.get(each["node_id"], {})

@@ -52,7 +52,7 @@ _KILL = "vault-leader-kill"
     step=Step.CHOOSE,
 )
 def quorum(servers: Servers) -> Found:
-    standbys = [one for one in servers.followers if not servers.answers[one].trouble]
+    standbys = [server for server in servers.followers if not servers.answers[server].trouble]
     leader, seals = servers.leader, servers.each(read_seal, standbys)
     if not servers.followers and not servers.unlisted:
         yield f"{leader.name} has no working standby"
@@ -60,7 +60,7 @@ def quorum(servers: Servers) -> Found:
     if (storage := (own := servers.read(read_seal, leader)).get("storage_type")) != "raft":
         why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
         raise NotChecked(why, "try a real fault on a test installation")
-    standbys = [one for one in standbys if seals.get(one.name, {}).get("cluster_id") == own.get("cluster_id")]
+    standbys = [server for server in standbys if seals.get(server.name, {}).get("cluster_id") == own.get("cluster_id")]
     try:
         members = servers.read(readings.members, leader)
     except NotChecked:
@@ -78,28 +78,28 @@ def _election(servers: Servers, members: list[RaftMember], working: set[str]) ->
     Raft needs a majority of all voters, dead ones included. `working` are the listed standbys that have the leader's
     log.
     """
-    voters = [each for each in members if each.votes]
-    unnamed = [each for each in voters if not each.name and not each.is_lost]
-    electable, surviving = _survivors(members, working, {one.name for one in servers.followers})
+    voters = [member for member in members if member.votes]
+    unnamed = [member for member in voters if not member.name and not member.is_lost]
+    electable, surviving = _survivors(members, working, {server.name for server in servers.followers})
     needed = (len(voters) + 1) // 2 + 1  # `voters` lacks the leader
-    refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
-    renamed = [each for each in voters if each.has_another_id and each.name in working]
-    for each in renamed:
-        fix = f"set the node_id of {each.name} to {each.id} again, restart it, and see that it is unsealed"
+    refused = {server.name for server, answer in servers.answers.items() if "certificate" in answer.trouble}
+    renamed = [member for member in voters if member.has_another_id and member.name in working]
+    for member in renamed:
+        fix = f"set the node_id of {member.name} to {member.id} again, restart it, and see that it is unsealed"
         if surviving + 1 < needed:
-            fix = f"first add a voter, because the others have no quorum while {each.name} restarts; then ask again"
-        yield Risk(f"{each.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
+            fix = f"first add a voter, because the others have no quorum while {member.name} restarts; then ask again"
+        yield Risk(f"{member.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
     # Either a majority is sure, or it depends on servers that we could not read, or there is none.
     if electable and surviving + len(renamed) >= needed:
         yield Successor(servers.leader.name, tuple(sorted(electable)), lossless=True)
-    elif surviving + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
+    elif surviving + sum(member.name in refused and not member.is_lost for member in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
-    elif surviving + sum(not each.is_healthy for each in unnamed) >= needed:
+    elif surviving + sum(not member.is_healthy for member in unnamed) >= needed:
         grant = f'list them in a platform file, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
         raise NotChecked("it depends on voters that are not listed", grant)
     else:
         why = f"the leader's failure would leave {surviving} of {len(voters) + 1} voters, which is no quorum"
-        idle = ", ".join(each.name or each.id for each in members if not each.votes)
+        idle = ", ".join(member.name or member.id for member in members if not member.votes)
         yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, surviving))
 
 
@@ -109,18 +109,18 @@ def _survivors(members: list[RaftMember], working: set[str], listed: set[str]) -
     A member without a name may be one of the listed servers that no member was matched to. So a healthy one counts only
     as far as those servers work.
     """
-    electable = {each.name for each in members if each.votes and each.name in working and not each.is_lost}
-    unnamed, unmatched = [each for each in members if not each.name], listed - {each.name for each in members}
-    if len(unnamed) == len(unmatched) and all(each.votes and not each.is_lost for each in unnamed):
+    electable = {member.name for member in members if member.votes and member.name in working and not member.is_lost}
+    unnamed, unmatched = [member for member in members if not member.name], listed - {member.name for member in members}
+    if len(unnamed) == len(unmatched) and all(member.votes and not member.is_lost for member in unnamed):
         electable |= unmatched & working  # whichever members they are, they vote
         return electable, len(electable)
-    healthy = {each.id for each in unnamed if each.votes and each.is_healthy}
+    healthy = {member.id for member in unnamed if member.votes and member.is_healthy}
     return electable | healthy, len(electable) + max(0, min(len(healthy), len(unnamed) - len(unmatched - working)))
 
 
 def _to_remove(servers: Servers, voters: list[RaftMember], left: int) -> str:
     """Return how to remove dead voters: only those that neither the file nor the leader knows, and if three stay."""
-    gone = [each.id for each in voters if each.is_lost and not each.name and not each.has_another_id]
+    gone = [member.id for member in voters if member.is_lost and not member.name and not member.has_another_id]
     if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
         return ""
     commands = " and ".join(_command(servers, "operator raft remove-peer", "--", each) for each in gone)
@@ -174,7 +174,7 @@ def service(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
         raise NotApplicable
     leader, entrances = servers.leader, servers.component.service.entrances
-    own = {(one.address, one.port) for one in servers.answers}
+    own = {(server.address, server.port) for server in servers.answers}
     proxies = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
     if is_tied_to(leader, entrances):
         yield f"the service is the address of {leader.name} itself"

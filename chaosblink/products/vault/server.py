@@ -109,12 +109,12 @@ class Vault(Server):
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
         servers = state.get("servers") or {}
         ids = {self.known.name_of(self.name, *client_address(server)): key for key, server in servers.items()}
-        redundancy = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
+        redundancy = _voters(state, [ids.get(server.name, server.name) for server in self.instances()])
         return Findings([] if redundancy.ok else [redundancy.why], redundancy.why)
 
     def waits(self) -> list[Wait]:
         """Return Raft's wait, if a token may read the configuration and the server's version shows its storage."""
-        [leader] = [one for one, answer in self.answers().items() if answer.role == self.leading]
+        [leader] = [server for server, answer in self.answers().items() if answer.role == self.leading]
         token = self.service.value(ADMIN_TOKEN) or self.service.value("token")
         raft = self.request(leader, CONFIGURATION, token)["data"]["storage"].get("raft", {})
         if raft.keys() <= {"max_entry_size"}:  # older versions show nothing else

@@ -155,7 +155,7 @@ class Vault(Store):
         with self._as_client(leader) as link:
             found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._route.mount)]
             yield from found
-            if any(isinstance(each, Obstacle) for each in found):
+            if any(isinstance(concern, Obstacle) for concern in found):
                 return
             try:  # nothing is written that cannot be removed
                 self.ids(leader)

@@ -72,9 +72,11 @@ def unsupported(servers: RunningServers) -> str:
 def members(servers: RunningServers) -> Members:
     """Compare the file with the servers' cluster ids, and with Raft's voters if a token may read those."""
     instances = servers.instances()
-    seals = {each: _read(servers, each, "sys/seal-status") for each in instances}
-    leader = next(each for each in instances if servers.role(each) == servers.leading)
-    if strangers := [one.name for one in instances if seals[one].get("cluster_id") != seals[leader].get("cluster_id")]:
+    seals = {server: _read(servers, server, "sys/seal-status") for server in instances}
+    leader = next(server for server in instances if servers.role(server) == servers.leading)
+    if strangers := [
+        server.name for server in instances if seals[server].get("cluster_id") != seals[leader].get("cluster_id")
+    ]:
         return Members(problems=[f"{', '.join(strangers)} and {leader.name} are in different clusters; name only one"])
     if seals[leader].get("storage_type") != "raft":
         return Members()
@@ -95,8 +97,8 @@ def members(servers: RunningServers) -> Members:
 def _listed_as(member: dict[str, Any], instances: list[Instance]) -> str:
     """Return the file's name of a member; empty if neither its id nor its address tells."""
     host = urlsplit(f"//{member['address']}").hostname or ""
-    found = instance_at(instances, member["node_id"]) or instance_at(instances, host)
-    return found.name if found else ""
+    server = instance_at(instances, member["node_id"]) or instance_at(instances, host)
+    return server.name if server else ""
 
 
 def _read(servers: RunningServers, instance: Instance, path: str, token: str = "") -> dict[str, Any]:

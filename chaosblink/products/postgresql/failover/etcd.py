@@ -59,16 +59,20 @@ def quorum(servers: Servers) -> Found:
         return
     voters = servers.read(_voters, servers.leader)
     needed = len(voters) // 2 + 1
-    down = "".join(f", and {each.name} is down" for each in voters if each.is_healthy is False)
-    for one in sorted(servers.answers, key=lambda one: one == servers.leader):
-        surviving = [each for each in voters if each.is_healthy is not False and not dies_with(servers, one, each.host)]
+    down = "".join(f", and {voter.name} is down" for voter in voters if voter.is_healthy is False)
+    for server in sorted(servers.answers, key=lambda server: server == servers.leader):
+        surviving = [
+            voter for voter in voters if voter.is_healthy is not False and not dies_with(servers, server, voter.host)
+        ]
         if len(surviving) < needed:
-            why = f"etcd needs {needed} of {len(voters)} members{down}, but {len(surviving)} would outlive {one.name}"
-            yield why if one == servers.leader else Risk(why)
-        elif one == servers.leader and sum(bool(each.is_healthy) for each in surviving) < needed:
+            why = (
+                f"etcd needs {needed} of {len(voters)} members{down}, but {len(surviving)} would outlive {server.name}"
+            )
+            yield why if server == servers.leader else Risk(why)
+        elif server == servers.leader and sum(bool(voter.is_healthy) for voter in surviving) < needed:
             if _is_apart(servers, voters):
                 continue
-            silent = ", ".join(each.name for each in surviving if not each.is_healthy)
+            silent = ", ".join(voter.name for voter in surviving if not voter.is_healthy)
             raise NotChecked(f"etcd on {silent} does not answer", "run this on a machine that reaches every member")
 
 
@@ -80,9 +84,9 @@ def _is_kubernetes(servers: Servers) -> bool:
 
 def _is_apart(servers: Servers, voters: list[_Voter]) -> bool:
     """Return whether etcd has a quorum in containers or pods of its own. A member is healthy only with a quorum."""
-    if _place(servers.component) not in (CLUSTER, CONTAINERS) or not any(each.is_healthy for each in voters):
+    if _place(servers.component) not in (CLUSTER, CONTAINERS) or not any(voter.is_healthy for voter in voters):
         return False
-    return not any(dies_with(servers, servers.leader, each.host) for each in voters)
+    return not any(dies_with(servers, servers.leader, voter.host) for voter in voters)
 
 
 def _place(servers: Postgresql) -> str:
@@ -95,7 +99,7 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     We ask the platform file's `etcd`, or else the one that the primary's container uses, or else the usual port on the
     database servers.
     """
-    service, hosts = servers.service, {one.address for one in servers.instances() if one.address}
+    service, hosts = servers.service, {server.address for server in servers.instances() if server.address}
     if not service.has("etcd") and _place(servers) == CONTAINERS and (found := _seen_inside(servers, leader)):
         return found
     usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
@@ -129,7 +133,7 @@ def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:
     with suppress(ValueError):
         asked, members = json.loads(inside(servers.target, leader, "python3", "-c", _INSIDE, str(_PORT), _MEMBERS))
         found = [_placed(each, asked, is_healthy) for each, is_healthy in members]
-        return [] if any(is_loopback(each.host) for each in found) else found
+        return [] if any(is_loopback(voter.host) for voter in found) else found
     return []
 
 

@@ -46,22 +46,22 @@ class Patroni(Manager):
         """The pages of each server's own Patroni. One answer is enough to find the APIs of the other members."""
         if self.servers.is_endpoint:
             raise NotChecked("Patroni's API is not behind the endpoint", NEEDS_ADMINISTRATOR)
-        running = [one for one in answering(self.servers) if self.state(one).manager]
+        running = [server for server in answering(self.servers) if self.state(server).manager]
         named, pages = addresses(self.servers.component.service, "patroni_api"), dict[Instance, Row]()
         for at in named or [Address(PATRONI_PORT)]:
             pages |= self._read(PatroniPages(at, not named), running[:1] if at.host else running)
         if not pages:
             raise next(iter(self.servers.gaps), NotChecked("Patroni's API does not answer", _NAME_THE_API))
         members = next(iter(pages.values()))["/cluster"].get("members", [])
-        for one in running:
-            if one not in pages and (url := self._find_member(members, one).get("api_url")):
+        for server in running:
+            if server not in pages and (url := self._find_member(members, server).get("api_url")):
                 at = Address.of(url)
-                pages |= self._read(PatroniPages(replace(at, host="") if is_loopback(at.host) else at), [one])
+                pages |= self._read(PatroniPages(replace(at, host="") if is_loopback(at.host) else at), [server])
         return pages
 
     def _read(self, reader: PatroniPages, asked: Iterable[Instance]) -> dict[Instance, dict[str, Row]]:
         """Return the pages by server. They are matched by start time, so that another cluster's API never counts."""
-        started, found = {self.state(one).own["started"]: one for one in answering(self.servers)}, {}
+        started, found = {self.state(server).own["started"]: server for server in answering(self.servers)}, {}
         for pages in self.servers.each(reader, asked).values():
             with suppress(KeyError, ValueError, TypeError):
                 found[started[datetime.fromisoformat(pages["/patroni"]["postmaster_start_time"])]] = pages
@@ -118,9 +118,11 @@ class Patroni(Manager):
         return _is_on(self._config.get("synchronous_mode")) or self._is_quorum
 
     def watching(self) -> Found:
-        for one in answering(self.servers):
-            if not self.state(one).manager:
-                yield Risk(f"Patroni has no session on {one.name}", "start Patroni there, which may restart PostgreSQL")
+        for server in answering(self.servers):
+            if not self.state(server).manager:
+                yield Risk(
+                    f"Patroni has no session on {server.name}", "start Patroni there, which may restart PostgreSQL"
+                )
         if _is_on(self._config.get("pause")):
             yield Finding("Patroni is paused", self.servers.if_healthy(self._to_resume()))
 
@@ -146,9 +148,9 @@ class Patroni(Manager):
         return any(name.startswith("citus.") for name in self.state(server).settings)
 
     def quorum(self) -> Found:
-        for one in self._pages:
-            if self._is_cut_off(one):
-                yield Risk(f"Patroni on {one.name} does not reach its store", "repair that connection")
+        for server in self._pages:
+            if self._is_cut_off(server):
+                yield Risk(f"Patroni on {server.name} does not reach its store", "repair that connection")
         yield from etcd.quorum(self.servers)
 
     def _is_cut_off(self, server: Instance) -> bool:
@@ -206,7 +208,9 @@ class Patroni(Manager):
             needed = (
                 len(voters) - StandbyNames.of(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed + 1
             )
-            votes = sum(not self._why_out_of_race(one) and self.name_of(one) in voters for one in self.standbys)
+            votes = sum(
+                not self._why_out_of_race(server) and self.name_of(server) in voters for server in self.standbys
+            )
             fix = "give each standby that may not lead the tag nosync, and reload Patroni there"
             return Finding(f"gets {votes} of the {needed} votes that it needs", fix) if votes < needed else None
         if self.name_of(standby) in voters:
@@ -228,14 +232,14 @@ class Patroni(Manager):
         yield from known.PATRONI_DYNAMIC.others(self._config)
         yield from known.of_patroni(section)
         yield from known.PATRONI_STATUS.others(next(iter(self._pages.values()))["/cluster"])
-        for one, pages in self._pages.items():
-            yield from known.PATRONI_STATUS.others(pages["/patroni"], one.name)
-            if one in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
-                yield NotUnderstood("nostream", one.name, "it has only the WAL that was archived")
+        for server, pages in self._pages.items():
+            yield from known.PATRONI_STATUS.others(pages["/patroni"], server.name)
+            if server in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
+                yield NotUnderstood("nostream", server.name, "it has only the WAL that was archived")
         if self._has_citus(self.servers.leader):
             yield NotUnderstood("citus", why="the other groups are not read")
-        files = {one.name: self._file(one) for one in self.candidates}
-        yield from (each for file in files.values() if file for each in file.not_understood)
+        files = {server.name: self._file(server) for server in self.candidates}
+        yield from (setting for file in files.values() if file for setting in file.not_understood)
         if unread := [name for name, file in files.items() if not file]:
             yield Assumed(f"patroni.yml of {', '.join(unread)}, which was not read, has no pre_promote")
         if self.runs_scripts():
@@ -246,9 +250,9 @@ class Patroni(Manager):
         return bool((self._config.get("postgresql") or {}).get("callbacks")) or any(in_files)
 
     def following(self) -> Found:
-        for one in self.standbys:
-            if not self.state(one).manager:
-                yield Finding(f"{one.name} has no Patroni to redirect it", "start Patroni there")
+        for server in self.standbys:
+            if not self.state(server).manager:
+                yield Finding(f"{server.name} has no Patroni to redirect it", "start Patroni there")
 
     def rejoining(self) -> Found:
         leader = self.servers.leader
@@ -274,7 +278,7 @@ class Patroni(Manager):
         yield from self.without_hints()
 
     def strangers(self) -> list[str]:
-        listed = {self._member(one).get("name") for one in self.servers.answers}
+        listed = {self._member(server).get("name") for server in self.servers.answers}
         surplus = max(0, len(self._members) - len(self.servers.answers))
         return [each["name"] for each in self._members if each["name"] not in listed][:surplus]
 
@@ -288,8 +292,8 @@ class Patroni(Manager):
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         if not self._is_synchronous:
             fix = f"let Patroni's synchronous_mode manage it, and remove {SYNC_STANDBY_NAMES} from the parameters"
-            found = super().why_commits_hang(successor)
-            return found and found._replace(fix=f"add a standby that it names, or {fix}")
+            finding = super().why_commits_hang(successor)
+            return finding and finding._replace(fix=f"add a standby that it names, or {fix}")
         if self._would_hang:
             fix = "add a standby; without the strict mode, a lone primary would confirm commits that it alone has"
             return Finding("synchronous_mode_strict is on, but a new primary has no standby", fix)
@@ -313,9 +317,9 @@ class Patroni(Manager):
                 "its strict form also needs two standbys"
             )
         streaming = {row["application_name"] for row in self.senders}
-        direct = [one for one in self.standbys if self.name_of(one) in streaming]
-        picked = [one for one in direct if not self._tag(one, "nosync", "sync_priority", since=(4, 1))]
-        late = any(one in self.unfit or self.why_slow(one) or self._lag(one) > CAUGHT_UP for one in picked)
+        direct = [server for server in self.standbys if self.name_of(server) in streaming]
+        picked = [server for server in direct if not self._tag(server, "nosync", "sync_priority", since=(4, 1))]
+        late = any(server in self.unfit or self.why_slow(server) or self._lag(server) > CAUGHT_UP for server in picked)
         if not picked or late or any(map(has_stalled, self.senders)):
             return (
                 "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "

@@ -171,11 +171,11 @@ class Repmgr(Manager):
 
     @cached_property
     def _nodes(self) -> dict[Instance, _Node]:
-        sessions = (row for one in answering(self.servers) for row in self.state(one).rows("pg_stat_activity"))
+        sessions = (row for server in answering(self.servers) for row in self.state(server).rows("pg_stat_activity"))
         reader = _NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
-        asked = [one for one in self.servers.followers if self.servers.answers[one].role]
+        asked = [server for server in self.servers.followers if self.servers.answers[server].role]
         self.servers.each(reader, asked)
-        return {one: self.servers.read(reader, one) for one in asked}
+        return {server: self.servers.read(reader, server) for server in asked}
 
     @property
     def _active(self) -> list[Row]:
@@ -208,7 +208,7 @@ class Repmgr(Manager):
 
     def _to_unpause(self) -> str:
         """Return how to end a pause. The command acts on all nodes, and one that misses the primary then fails over."""
-        if blind := [one.name for one, node in self._nodes.items() if node.has_not_seen_upstream(_MISSED_S)]:
+        if blind := [server.name for server, node in self._nodes.items() if node.has_not_seen_upstream(_MISSED_S)]:
             return f"unpause it only when repmgrd on {', '.join(blind)} sees its upstream, or it may promote a standby"
         return f"when the maintenance is over, {self._repmgr_step(next(iter(self._nodes)), 'service unpause')}"
 
@@ -246,7 +246,7 @@ class Repmgr(Manager):
         )
 
     def watching(self) -> Found:
-        idle = {one: why for one in self._nodes if (why := self._why_idle(one))}
+        idle = {server: why for server in self._nodes if (why := self._why_idle(server))}
         return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
 
     def quorum(self) -> Found:
@@ -309,18 +309,18 @@ class Repmgr(Manager):
 
         With equal WAL, the higher priority wins, and then the lower id.
         """
-        records = {one: self._nodes[one].record for one in self.candidates}
-        ranked = sorted(records, key=lambda x: (-records[x]["priority"], records[x]["node_id"]))
-        for rank, one in enumerate(ranked):
-            commands = (self._why_command_fails(one, name) for name in _COMMANDS if name != "follow_command")
-            for finding in filter(None, [idle] if (idle := self._why_idle(one)) else commands):
+        records = {server: self._nodes[server].record for server in self.candidates}
+        ranked = sorted(records, key=lambda server: (-records[server]["priority"], records[server]["node_id"]))
+        for rank, server in enumerate(ranked):
+            commands = (self._why_command_fails(server, name) for name in _COMMANDS if name != "follow_command")
+            for finding in filter(None, [idle] if (idle := self._why_idle(server)) else commands):
                 yield Risk(*finding) if rank else finding  # only the first is sure to win
 
     def following(self) -> Found:
-        for one in self.standbys:
-            record = self._nodes[one].record
-            must_move = set(self.candidates) - {one} and (not record or self._is_direct(record))
-            if must_move and (finding := self._why_idle(one) or self._why_command_fails(one, "follow_command")):
+        for server in self.standbys:
+            record = self._nodes[server].record
+            must_move = set(self.candidates) - {server} and (not record or self._is_direct(record))
+            if must_move and (finding := self._why_idle(server) or self._why_command_fails(server, "follow_command")):
                 yield finding
 
     def _why_command_fails(self, standby: Instance, name: str) -> Finding | None:
@@ -339,25 +339,29 @@ class Repmgr(Manager):
     def runs_scripts(self) -> bool:
         return any(
             conf.get("event_notification_command") or not _is_usual("promote_command", conf.get("promote_command", ""))
-            for conf in (self._nodes[one].conf for one in self.candidates)
+            for conf in (self._nodes[server].conf for server in self.candidates)
         )
 
     def not_understood(self) -> Found:
         yield from super().not_understood()
-        for one in (each for each in self.standbys if self._nodes[each].daemon["runs"]):
-            node, its = self._nodes[one], self.state(one)
-            yield from known.of_repmgr(node.conf, one.name)
-            must_move = bool(set(self.candidates) - {one})
+        for server in (server for server in self.standbys if self._nodes[server].daemon["runs"]):
+            node, state = self._nodes[server], self.state(server)
+            yield from known.of_repmgr(node.conf, server.name)
+            must_move = bool(set(self.candidates) - {server})
             for name in _COMMANDS:
-                is_run = must_move if name == "follow_command" else one in self.candidates
-                if is_run and not _is_usual(name, node.conf.get(name, "")) and not self._why_command_fails(one, name):
-                    yield NotUnderstood(name, one.name, "it is not the usual command")
+                is_run = must_move if name == "follow_command" else server in self.candidates
+                if (
+                    is_run
+                    and not _is_usual(name, node.conf.get(name, ""))
+                    and not self._why_command_fails(server, name)
+                ):
+                    yield NotUnderstood(name, server.name, "it is not the usual command")
             if "data_directory" in node.missing:
-                yield NotUnderstood("data_directory", one.name, "repmgr.conf names a folder without a database")
-            if must_move and its.settings.get("primary_slot_name") and not node.record.get("slot_name"):
-                yield NotUnderstood("primary_slot_name", one.name, "repmgr does not create it on a new primary")
+                yield NotUnderstood("data_directory", server.name, "repmgr.conf names a folder without a database")
+            if must_move and state.settings.get("primary_slot_name") and not node.record.get("slot_name"):
+                yield NotUnderstood("primary_slot_name", server.name, "repmgr does not create it on a new primary")
             if self._primary and leads_elsewhere(
-                *_place(self._primary), self.servers.leader, self.state(self.servers.leader), one
+                *_place(self._primary), self.servers.leader, self.state(self.servers.leader), server
             ):
                 yield NotUnderstood("conninfo", self.servers.leader.name, "repmgrd may watch another server")
             if node.conf.get("event_notification_command"):

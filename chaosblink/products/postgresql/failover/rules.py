@@ -43,7 +43,7 @@ _ADMIT = f"add a replication line for that server above any that rejects it, and
 
 def manager_of(servers: Servers) -> Manager:
     """Return the manager that has a session on the servers."""
-    names = {its.manager for its in servers.each(read_state, answering(servers)).values()}
+    names = {state.manager for state in servers.each(read_state, answering(servers)).values()}
     return next((kind for kind in (Patroni, Repmgr) if kind.name in names), Manager)(servers)
 
 
@@ -120,13 +120,17 @@ def candidate(servers: Servers) -> Found:
         yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
     if not failover.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
-    if restoring := [one.name for one in failover.candidates if failover.state(one).settings.get("restore_command")]:
+    if restoring := [
+        server.name for server in failover.candidates if failover.state(server).settings.get("restore_command")
+    ]:
         yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
-    yield Successor(servers.leader.name, tuple(one.name for one in failover.candidates), failover.loses_nothing())
+    yield Successor(servers.leader.name, tuple(server.name for server in failover.candidates), failover.loses_nothing())
     if all(map(failover.why_slow, failover.candidates)):
         servers.need_all_listed()
         yield from (
-            Risk(*why) for one in failover.candidates if not failover.why_stuck(one) and (why := failover.why_slow(one))
+            Risk(*why)
+            for server in failover.candidates
+            if not failover.why_stuck(server) and (why := failover.why_slow(server))
         )
 
 
@@ -184,9 +188,9 @@ def spare_standby(servers: Servers) -> Found:
 def writable(servers: Servers) -> Found:
     failover, name = _with_candidates(servers), "default_transaction_read_only"
     if failover.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
-        for one in failover.candidates:
-            if (its := failover.state(one)).settings[name] == "on":
-                yield Finding(f"{name} is on for {one.name}", its.on_command_line(name))
+        for server in failover.candidates:
+            if (state := failover.state(server)).settings[name] == "on":
+                yield Finding(f"{name} is on for {server.name}", state.on_command_line(name))
 
 
 @rule(
@@ -202,9 +206,13 @@ def followers(servers: Servers) -> Found:
     if len((failover := _with_candidates(servers)).standbys) < 2:
         raise NotApplicable
     yield from failover.following()
-    yield from filter(None, (failover.why_stuck(one) for one in failover.standbys if one not in failover.candidates))
+    yield from filter(
+        None, (failover.why_stuck(server) for server in failover.standbys if server not in failover.candidates)
+    )
     for successor in failover.candidates:
-        yield from filter(None, (failover.why_refused(one, successor) for one in failover.standbys if one != successor))
+        yield from filter(
+            None, (failover.why_refused(server, successor) for server in failover.standbys if server != successor)
+        )
 
 
 @rule(
@@ -242,14 +250,14 @@ def _why_not_at_primary(servers: Servers) -> Found:
 def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Found:
     """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
     leader, failover = servers.leader, manager_of(servers)
-    listed = [one for one in servers.answers if any(is_own_address(one, *each) for each in entrances)]
+    listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in entrances)]
     may_move = not failover.name  # an unknown manager may take the address along
     if is_tied_to(leader, entrances) and not may_move:
         fix = "name a proxy that follows the primary, or list every server in `service`"
         yield Finding(f"the service is the address of {leader.name} itself", fix)
     elif len(listed) == len(entrances) > 1:
         with suppress(NotChecked, ConnectionError):  # postgresql-candidate reports these
-            if lacking := [one.name for one in failover.candidates if one not in listed]:
+            if lacking := [server.name for server in failover.candidates if server not in listed]:
                 yield Assumed(f"the clients also know {' and '.join(lacking)}, which this address lacks")
     elif len(entrances) == 1 and not may_move and pgbouncer.is_tied_to_primary(servers) and not failover.runs_scripts():
         fix = (
@@ -273,4 +281,4 @@ def _why_not_following(servers: Servers, entrances: list[tuple[str, int]]) -> Fo
 def rejoin(servers: Servers) -> Found:
     failover = _with_candidates(servers)
     yield from failover.rejoining()
-    yield from filter(None, (failover.why_refused(servers.leader, one) for one in failover.candidates))
+    yield from filter(None, (failover.why_refused(servers.leader, server) for server in failover.candidates))

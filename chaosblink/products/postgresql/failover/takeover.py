@@ -54,7 +54,7 @@ class Manager:
     @property
     def standbys(self) -> list[Instance]:
         """The followers that are in service."""
-        return [one for one in self.servers.followers if not self.servers.answers[one].trouble]
+        return [server for server in self.servers.followers if not self.servers.answers[server].trouble]
 
     @property
     def senders(self) -> list[Row]:
@@ -65,13 +65,15 @@ class Manager:
     def unfit(self) -> dict[Instance, Finding]:
         """Why each follower that cannot be chosen is left out."""
         absent = Finding("is not in service")
-        objections = {one: self.objection(one) if one in self.standbys else absent for one in self.servers.followers}
-        return {one: why._replace(why=f"{one.name} {why.why}") for one, why in objections.items() if why}
+        objections = {
+            server: self.objection(server) if server in self.standbys else absent for server in self.servers.followers
+        }
+        return {server: why._replace(why=f"{server.name} {why.why}") for server, why in objections.items() if why}
 
     @property
     def candidates(self) -> list[Instance]:
         """The standbys that pass every test. Which of them has most WAL is decided at the moment of the failure."""
-        return [one for one in self.standbys if one not in self.unfit]
+        return [server for server in self.standbys if server not in self.unfit]
 
     def watching(self) -> Found:
         """Yield what keeps the managers from acting on the primary's loss."""
@@ -104,30 +106,30 @@ class Manager:
 
     def not_understood(self) -> Found:
         """Yield the settings and states that no rule judges."""
-        for one in self.standbys:
-            rows = self.state(one).rows("pg_settings")
+        for server in self.standbys:
+            rows = self.state(server).rows("pg_settings")
             changed = {x["name"]: x["changed"] for x in rows if known.OF_REPLICATION.fullmatch(x["name"])}
-            for each in known.POSTGRESQL.others(changed, one.name):
-                if one in self.candidates or each.name in known.OF_FOLLOWERS:
-                    yield each
+            for setting in known.POSTGRESQL.others(changed, server.name):
+                if server in self.candidates or setting.name in known.OF_FOLLOWERS:
+                    yield setting
         if not all(map(self.why_slow, self.candidates)):  # or else another rule objects
-            for one in self.candidates:
-                if self.state(one).rows("pg_is_wal_replay_paused()") and not self.why_stuck(one):
-                    yield NotUnderstood("paused_replay", one.name, "if it has paused itself, it cannot be promoted")
+            for server in self.candidates:
+                if self.state(server).rows("pg_is_wal_replay_paused()") and not self.why_stuck(server):
+                    yield NotUnderstood("paused_replay", server.name, "if it has paused itself, it cannot be promoted")
 
     def strangers(self) -> list[str]:
         """Return the standbys that the platform file lacks."""
         replaying = [row["application_name"] for row in self.senders if row["is_standby"]]
         if (surplus := len(replaying) - len(self.servers.followers)) <= 0:
             return []
-        listed = {self.name_of(one) for one in self.standbys}
+        listed = {self.name_of(server) for server in self.standbys}
         return sorted(replaying, key=lambda name: name in listed)[:surplus]
 
     def name_of(self, standby: Instance) -> str:
         """Return the application name under which a standby streams."""
-        its = self.state(standby)
-        named = conninfo_to_dict(its.setting("primary_conninfo")).get("application_name")
-        return str(named or its.settings["cluster_name"] or "walreceiver")
+        state = self.state(standby)
+        named = conninfo_to_dict(state.setting("primary_conninfo")).get("application_name")
+        return str(named or state.settings["cluster_name"] or "walreceiver")
 
     def announced(self, _server: Instance) -> tuple[str, int] | None:
         """Return the host and the port to which the manager sends the standbys of this server."""
@@ -136,7 +138,7 @@ class Manager:
     def why_commits_hang(self, successor: Instance) -> Finding | None:
         """Return why a server would lack synchronous standbys after its promotion."""
         wanted = StandbyNames.of(self.state(successor).settings[SYNC_STANDBY_NAMES])
-        others = [one for one in self.standbys if one != successor] if wanted.needed else []
+        others = [server for server in self.standbys if server != successor] if wanted.needed else []
         left = self.servers.unlisted + (len(others) if "*" in wanted.names else wanted.count(map(self.name_of, others)))
         if left >= wanted.needed or why_asynchronous(self.servers.read(read_application, successor)):
             return None
@@ -155,7 +157,7 @@ class Manager:
 
     def to_synchronous(self) -> str:
         """Return how to make commits wait for a standby. It has a command only if one standby may then fail."""
-        prompt = [one for one in self.candidates if not self.why_slow(one)]
+        prompt = [server for server in self.candidates if not self.why_slow(server)]
         streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
         fit = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
         if len(fit) < 2:
@@ -176,12 +178,12 @@ class Manager:
 
     def why_slow(self, standby: Instance) -> Finding | None:
         """Return why a standby has much to replay before it can lead."""
-        its = self.state(standby)
+        state = self.state(standby)
         if stuck := self.why_stuck(standby):
             return stuck
-        if (delay := its.settings.get("recovery_min_apply_delay", "0")) != "0":
+        if (delay := state.settings.get("recovery_min_apply_delay", "0")) != "0":
             return Finding(f"{standby.name} has a recovery_min_apply_delay of {delay}", "add a standby without a delay")
-        if its.rows("pg_is_wal_replay_paused()"):
+        if state.rows("pg_is_wal_replay_paused()"):
             # Only its log tells a person's pause from one for a limit that the primary has lowered again since.
             fix = (
                 f"resume it only if the log of {standby.name} shows that a person paused it; "
@@ -192,14 +194,14 @@ class Manager:
 
     def why_stuck(self, standby: Instance) -> Finding | None:
         """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
-        its, primary = self.state(standby), self.state(self.servers.leader).settings
-        low = [name for name in LIMITS if int(its.settings[name]) < int(primary[name])]
-        targets = [name for name in _TARGETS if its.settings.get(name)]
+        state, primary = self.state(standby), self.state(self.servers.leader).settings
+        low = [name for name in LIMITS if int(state.settings[name]) < int(primary[name])]
+        targets = [name for name in _TARGETS if state.settings.get(name)]
         if not (low or targets):
             return None
         causes = [f"its {name} is below the primary's" for name in low] + [f"it has a {name}" for name in targets]
         steps = [f"raise {name} to {primary[name]}" for name in low] + [f"remove {name}" for name in targets]
-        does = "has paused its replay" if its.rows("pg_is_wal_replay_paused()") else "will stop its replay"
+        does = "has paused its replay" if state.rows("pg_is_wal_replay_paused()") else "will stop its replay"
         return Finding(
             f"{standby.name} {does}, because {' and '.join(causes)}",
             f"{' and '.join(steps)} on {standby.name}, and restart it, during which commits may wait for it; "
@@ -265,14 +267,14 @@ def runs_on(server: Instance, host: str) -> bool:
 
 def dies_with(servers: Servers, server: Instance, host: str) -> bool:
     """Return whether a host is a server's machine. If all servers share one, only processes can fail."""
-    return runs_on(server, host) and not all(runs_on(one, host) for one in servers.answers)
+    return runs_on(server, host) and not all(runs_on(server, host) for server in servers.answers)
 
 
-def leads_elsewhere(host: str, port: int, server: Instance, its: State, follower: Instance) -> bool:
+def leads_elsewhere(host: str, port: int, server: Instance, state: State, follower: Instance) -> bool:
     """Return whether the address that is announced for a server would lead a follower to something else."""
     if is_loopback(host) and server.address != follower.address:
         return True
-    return host == server.address and port not in (server.port, int(its.settings["port"]))
+    return host == server.address and port not in (server.port, int(state.settings["port"]))
 
 
 def _admits(lines: list[Row], user: str, address: str) -> bool:
