@@ -49,7 +49,7 @@ class ContainerServer(NamedTuple):
 
     container: RunningContainer
     port: int
-    told: Told
+    report: Told
 
 
 class RunningContainer:

@@ -1,7 +1,7 @@
 """`chaosblink describe` for Docker and Podman: writes a first platform file from running containers.
 
 It asks each container which servers it runs (`container_survey.py`), keeps the largest cluster of each kind, and prints
-one YAML entry for each. A server's report about itself is its `told`. Guesses and missing secrets become comments, so
+one YAML entry for each. A server's report about itself is its `report`. Guesses and missing secrets become comments, so
 the YAML is put together by hand. Nothing is changed, and no secret is printed.
 """
 
@@ -47,9 +47,9 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
         by_kind, left_out = _clusters([member for container in everything for member in container.members()])
         if not by_kind:
             refuse(
-                f"{server.container.name}: {server.told.unsupported}"
+                f"{server.container.name}: {server.report.unsupported}"
                 for server in left_out[:1]
-                if server.told.unsupported
+                if server.report.unsupported
             )
             known, seen = ", ".join(components.describable()), ", ".join(container.name for container in everything)
             raise PlatformError(f"none of {seen} is one of {known}; write the file as in docs/guides/your-servers.md")
@@ -58,11 +58,13 @@ def described(project: str, names: tuple[str, ...], where: dict[str, str]) -> st
         for kind in by_kind:
             lines += [f"{kind}:", *(f"  {line}" for line in _entry(kind, by_kind, others, keys))]
     lines += [
-        _comment(f"{server.container.name} is left out: {server.told.unsupported or server.told.outsider}")
+        _comment(f"{server.container.name} is left out: {server.report.unsupported or server.report.outsider}")
         for server in left_out
     ]
     stores = {
-        server.container for server in left_out if server.told.cluster or server.told.unsupported or server.told.lacks
+        server.container
+        for server in left_out
+        if server.report.cluster or server.report.unsupported or server.report.lacks
     }
     lines += server_proposals.of_containers(
         [container.inspected for container in others if container not in stores], by_kind, keys
@@ -99,22 +101,22 @@ def _clusters(members: list[ContainerServer]) -> tuple[ByKind, list[ContainerSer
     """Return the largest cluster of each kind, and the servers that say that they are not in it."""
     by_kind: ByKind = {}
     left_out = []
-    kinds = {server.told.kind for server in members}
+    kinds = {server.report.kind for server in members}
     for kind in sorted(kinds, key=lambda kind: (components.store_for(kind) != kind, kind)):  # stores come first
         signs, chosen = (
             components.KNOWN[kind].signs(),
-            {name: [server.told for server in by_kind[name]] for name in by_kind},
+            {name: [server.report for server in by_kind[name]] for name in by_kind},
         )
-        alike = [server for server in members if server.told.kind == kind]
+        alike = [server for server in members if server.report.kind == kind]
         alike = [
-            server._replace(told=signs.among(_with_a_peers_account(server, alike).told, chosen)) for server in alike
+            server._replace(report=signs.among(_with_a_peers_account(server, alike).report, chosen)) for server in alike
         ]
-        sizes = Counter(server.told.cluster for server in alike if server.told.cluster)
+        sizes = Counter(server.report.cluster for server in alike if server.report.cluster)
         for server in alike:
-            if server.told.cluster and server.told.cluster != sizes.most_common(1)[0][0]:
+            if server.report.cluster and server.report.cluster != sizes.most_common(1)[0][0]:
                 why = f"it says that it is in another {kind} cluster; describe that one with --container"
-                left_out.append(server._replace(told=replace(server.told, outsider=why)))
-            elif server.told.unsupported or server.told.outsider:
+                left_out.append(server._replace(report=replace(server.report, outsider=why)))
+            elif server.report.unsupported or server.report.outsider:
                 left_out.append(server)
             else:
                 by_kind.setdefault(kind, []).append(server)
@@ -127,17 +129,17 @@ def _with_a_peers_account(member: ContainerServer, alike: list[ContainerServer])
     A follower often gets its accounts with its leader's data.
     """
     peers = {
-        server.told.cluster: server.container
+        server.report.cluster: server.container
         for server in reversed(alike)
-        if server.told.account and server.told.cluster
+        if server.report.account and server.report.cluster
     }
-    if member.told.cluster or "password" not in member.told.lacks or not peers:
+    if member.report.cluster or "password" not in member.report.lacks or not peers:
         return member
     for peer in peers.values():
-        if (answer := member.container.ask(member.port, member.told.kind, peer)) and answer.account:
+        if (answer := member.container.ask(member.port, member.report.kind, peer)) and answer.account:
             why = f"it is {answer.account['password']} of {peer.name}, which {member.container.name} lacks"
-            return member._replace(told=replace(answer, account={}, lacks={"password": why}))
-    return member._replace(told=replace(member.told, outsider="it accepts the password of no other server"))
+            return member._replace(report=replace(answer, account={}, lacks={"password": why}))
+    return member._replace(report=replace(member.report, outsider="it accepts the password of no other server"))
 
 
 def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dict[str, str]) -> Iterator[str]:
@@ -171,7 +173,7 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
     account, comment = _account(first, variable_of)
     plain = {value: variables[name] for value, name in variable_of.items() if value in entry.settings}
     facts = ContainerFacts(installer, first.port, plain, account, service=next(iter(hosts), ""))
-    settings = {**signs.settings(facts), **first.told.settings}
+    settings = {**signs.settings(facts), **first.report.settings}
     yield from (_line(key, _text(guess.value), guess.comment) for key, guess in settings.items())
     if account:
         sources = ", ".join(f"{name}: {_text(source)}" for name, source in account.items())
@@ -183,13 +185,13 @@ def _entry(kind: str, by_kind: ByKind, others: list[RunningContainer], keys: dic
         yield _comment(
             f"It cannot be tested without its {server.elected_by}. Add: {server.elected_by}: {{containers: [...]}}"
         )
-    yield from dict.fromkeys(_comment(server.told.line) for server in members if server.told.line)
-    yield from (_comment(f"{server.container.name}: {server.told.note}") for server in members if server.told.note)
+    yield from dict.fromkeys(_comment(server.report.line) for server in members if server.report.line)
+    yield from (_comment(f"{server.container.name}: {server.report.note}") for server in members if server.report.note)
 
 
 def _account(first: ContainerServer, has: dict[str, str]) -> tuple[dict[str, str], str]:
     """Return the source of each secret, and what the user must supply. `has` are the variables that may hold one."""
-    answer, entry = first.told, components.entry_of(first.told.kind)
+    answer, entry = first.report, components.entry_of(first.report.kind)
     secret = [name for name in (*entry.account, *entry.optional_account) if name not in entry.settings]
     unproven = {name: f"container:{has[name]}" for name in secret if name in has and _holds_value(name, has[name])}
     account = dict(answer.account) if answer.answered else unproven
@@ -213,7 +215,7 @@ def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[st
 
     `deciding` are the servers that start a failover. If they do not tell, `default` has their installer's usual wait.
     """
-    slowest = max((server.told for server in deciding), key=lambda report: report.waits_s)
+    slowest = max((server.report for server in deciding), key=lambda report: report.waits_s)
     waits_s = slowest.waits_s or int(default.value)
     if slowest.waits_s:
         why = f"{slowest.waiter or components.KNOWN[slowest.kind].title} waits {waits_s} s before a failover"
@@ -227,7 +229,7 @@ def _back_within(deciding: list[ContainerServer], default: Guess) -> Iterator[st
 
 def _service(members: list[ContainerServer], others: list[RunningContainer]) -> tuple[list[str], str]:
     """Return a proxy's port that leads to the leader, or else the address of every server; and a comment."""
-    first, signs = members[0], components.KNOWN[members[0].told.kind].signs()
+    first, signs = members[0], components.KNOWN[members[0].report.kind].signs()
     usual = (first.port, *signs.pooler_ports)
     offers = [
         (container, port)
@@ -236,17 +238,17 @@ def _service(members: list[ContainerServer], others: list[RunningContainer]) -> 
         for port in container.listening or container.ports
     ]
     offers.sort(key=lambda offer: (offer[1] not in usual, not engine.published(offer[0].inspected, offer[1])))
-    owner = next((server for server in members if server.told.account), first)
+    owner = next((server for server in members if server.report.account), first)
     guess = None
     for proxy, port in offers:
         if not (place := proxy.reached_at(port)):
             continue
-        answer = proxy.ask(port, first.told.kind, owner.container) if owner.told.cluster else None
-        if answer and answer.cluster == owner.told.cluster:
-            again = (proxy.ask(port, first.told.kind, owner.container) for _ in range(ASKED_THROUGH_PROXY - 1))
+        answer = proxy.ask(port, first.report.kind, owner.container) if owner.report.cluster else None
+        if answer and answer.cluster == owner.report.cluster:
+            again = (proxy.ask(port, first.report.kind, owner.container) for _ in range(ASKED_THROUGH_PROXY - 1))
             if answer.leads and all(report and report.leads for report in again):
                 return [authority(*place)], proxy.name
-        elif not (answer and answer.cluster) and (port in usual or not owner.told.cluster):
+        elif not (answer and answer.cluster) and (port in usual or not owner.report.cluster):
             guess = guess or ([authority(*place)], f"a guess: port {port} of {proxy.name} must lead to the leader")
     places = [server.container.reached_at(server.port) or (server.container.name, server.port) for server in members]
     comment = "no proxy was found; if your applications use one, name that" if len(places) > 1 else ""

@@ -101,13 +101,14 @@ def with_reasons_to_omit(all_groups: list[PodGroup]) -> Iterator[tuple[PodGroup,
 
 def _pending(api: Api, group: PodGroup) -> Iterator[str]:
     """Yield a comment for each pod that has not started. Only its events tell of a volume that cannot be mounted."""
-    for pod in (each for each in group.pods if each["status"]["phase"] == "Pending"):
-        name, _, why = why_not_ready(pod).partition(": ")
-        if why == "Pending":
-            about = f"involvedObject.uid={pod['metadata'].get('uid')},type=Warning"
-            events = _optional(api, f"{CORE}/namespaces/{group.namespace}/events", fieldSelector=about)
-            why = " ".join(events[-1].get("message", "").split())[:300] if events else "its containers are starting"
-        yield f"# {name} is Pending: {why}"
+    for pod in group.pods:
+        if pod["status"]["phase"] == "Pending":
+            name, _, why = why_not_ready(pod).partition(": ")
+            if why == "Pending":
+                about = f"involvedObject.uid={pod['metadata'].get('uid')},type=Warning"
+                events = _optional(api, f"{CORE}/namespaces/{group.namespace}/events", fieldSelector=about)
+                why = " ".join(events[-1].get("message", "").split())[:300] if events else "its containers are starting"
+            yield f"# {name} is Pending: {why}"
 
 
 def _other_workloads(taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> Iterator[tuple[str, dict[str, Any]]]:
@@ -116,8 +117,9 @@ def _other_workloads(taken: dict[str, PodGroup], all_groups: list[PodGroup]) -> 
     known = [pod for group in (*all_groups, *poolers) for pod in group.pods]
     for namespace, near in {group.namespace: group for group in taken.values()}.items():
         by_owner = defaultdict(list)
-        for pod in (pod for pod in near.around.pods if pod not in known):
-            by_owner[_owner(pod)].append(pod)
+        for pod in near.around.pods:
+            if pod not in known:
+                by_owner[_owner(pod)].append(pod)
         for owner, pods in by_owner.items():
             selector, doubt = PodGroup("", 0, owner, pods, near.services, around=near.around).selector()
             if selector and not doubt and not owner.startswith(("Job ", "Node ")):

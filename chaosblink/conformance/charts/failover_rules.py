@@ -70,10 +70,11 @@ def _replicated_workloads(release: ChartRelease) -> list[Workload]:
 )
 def stores(release: ChartRelease) -> ChartFindings:
     """Name the databases that no rule can judge, so that a clean result does not hide them."""
-    for resource in (resource for resource in release.foreign if not _RUNS_NO_SERVERS.fullmatch(resource.group)):
-        yield Undecided(
-            f"the {resource} was not read, because BlinkChaos does not know the operator of {resource.group}"
-        )
+    for resource in release.foreign:
+        if not _RUNS_NO_SERVERS.fullmatch(resource.group):
+            yield Undecided(
+                f"the {resource} was not read, because BlinkChaos does not know the operator of {resource.group}"
+            )
     unknown = [
         workload
         for workload in release.workloads
@@ -215,12 +216,13 @@ def _connections(release: ChartRelease) -> Iterator[tuple[Workload, Container, i
                 ):
                     yield from ((source, target, port) for port in peer_ports.get(kind, (target.port,)))
     for source, addresses in release.addresses.items():
-        for address in (address for address in addresses if address.is_alone and address.kind):
-            yield from (
-                (source, container, container.port)
-                for container in address.servers(release)
-                if container.workload is not source
-            )
+        for address in addresses:
+            if address.is_alone and address.kind:
+                yield from (
+                    (source, container, container.port)
+                    for container in address.servers(release)
+                    if container.workload is not source
+                )
 
 
 def electors_of(release: ChartRelease, servers: list[Container], kind: str) -> list[Container]:

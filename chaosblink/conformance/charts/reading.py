@@ -118,9 +118,10 @@ def rules_off(file: Path) -> dict[str, str]:
         raise PlatformError(f"{file}: write `{RULES_OFF}: {{RULE: a reason in a few words}}`")
     known = [rule.name for rule in every_rule()]
     known += [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
-    for name in (one for one in off if one.partition("/")[0] not in known):
-        hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
-        raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
+    for name in off:
+        if name.partition("/")[0] not in known:
+            hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
+            raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
     return off
 
 

@@ -6,7 +6,6 @@ knows its variables and files as far as the manifests hold them, and its `kind`:
 
 from __future__ import annotations
 
-import base64
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -28,6 +27,15 @@ from chaosblink.conformance.charts.objects import (
     text_at,
     texts_at,
 )
+from chaosblink.conformance.charts.references import (
+    CONFIG_MAP,
+    Reference,
+    content_of,
+    mounted_sources,
+    required_references,
+    source_name,
+    sources_in,
+)
 from chaosblink.discovery.recognition import server_kind, signs_by_kind
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
@@ -42,16 +50,8 @@ _FROM_CONTROLLER = {
 """The labels that Kubernetes adds to the pods of each kind of workload, besides a StatefulSet's `pod-name`."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
 """The types of volume that outlive a pod."""
-SECRET, CONFIG_MAP = "Secret", "ConfigMap"
+_LONGEST_HOST = 253
 known_signs = cache(signs_by_kind)
-
-
-class Reference(NamedTuple):
-    """An object that a pod needs in its own namespace, and the key that it needs from that, if any."""
-
-    kind: str
-    name: str
-    key: str = ""
 
 
 class Value(NamedTuple):
@@ -75,9 +75,8 @@ class Release:
             self._by_kind[resource.kind].append(resource)
         self._by_name = {(resource.kind, resource.namespace, resource.name): resource for resource in self.objects}
         self.workloads = [Workload(self, resource) for resource in self.objects if resource.kind in _WORKLOADS]
-        self.namespaces = {resource.namespace for resource in self.objects} | {
-            resource.name for resource in self.every("Namespace")
-        }
+        self.namespaces = {resource.namespace for resource in self.objects}
+        self.namespaces |= {created.name for created in self.every("Namespace")}
 
     def _place(self, namespace: str) -> None:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
@@ -143,21 +142,6 @@ class Release:
         return [resource for resource in self.custom if resource.group not in known]
 
 
-def content_of(holder: Object) -> dict[str, str]:
-    """Return the keys of a ConfigMap or a Secret with their texts."""
-    if holder.kind != SECRET:
-        return dict.fromkeys(texts_at(holder.data, "binaryData"), "") | texts_at(holder.data, "data")
-    decoded = {key: _decoded(value) for key, value in texts_at(holder.data, "data").items()}
-    return decoded | texts_at(holder.data, "stringData")
-
-
-def _decoded(encoded: str) -> str:
-    try:
-        return base64.b64decode(encoded).decode("latin-1")
-    except ValueError:
-        return encoded
-
-
 class Workload:
     """The pods of one template."""
 
@@ -198,11 +182,13 @@ class Workload:
 
         Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
         """
+        # Assume that the pod gets each wanted label that can be added later, and then match.
         wanted = list(texts_at(selector, "matchLabels").items())
-        for term in (
-            term for term in mappings_at(selector, "matchExpressions") if "Not" not in text_at(term, "operator")
-        ):
-            wanted += [(text_at(term, "key"), as_text(one)) for one in list_at(term, "values") or [f"{self.name}-0"]]
+        for term in mappings_at(selector, "matchExpressions"):
+            if "Not" not in text_at(term, "operator"):
+                wanted += [
+                    (text_at(term, "key"), as_text(one)) for one in list_at(term, "values") or [f"{self.name}-0"]
+                ]
         may_lead = any(key in self.labels for key, _ in wanted) or any(container.kind for container in self.containers)
         roles = {key: value for key, value in wanted if _SET_LATER.search(key) and (with_role or key != "role")}
         added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
@@ -233,35 +219,17 @@ class Workload:
         for name, volume in self.volumes.items():
             if claim := text_at(volume, "persistentVolumeClaim", "claimName"):
                 yield Reference("PersistentVolumeClaim", claim)
-            for kind, source in _sources(volume) if name in mounted else ():
-                yield from _needed(kind, source, [text_at(item, "key") for item in mappings_at(source, "items")])
+            for kind, source in mounted_sources(volume) if name in mounted else ():
+                yield from required_references(
+                    kind, source, [text_at(item, "key") for item in mappings_at(source, "items")]
+                )
         for container in self.all_containers:
             for variable in mappings_at(container.spec, "env"):
-                for kind, source in _refs(mapping_at(variable, "valueFrom"), "KeyRef"):
-                    yield from _needed(kind, source, [text_at(source, "key")])
-            for kind, source in (
-                found for one in mappings_at(container.spec, "envFrom") for found in _refs(one, "Ref")
-            ):
-                yield from _needed(kind, source, [])
-
-
-def _refs(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
-    """Return the kind and the reference of each Secret or ConfigMap under `secretSUFFIX` or `configMapSUFFIX`."""
-    both = (SECRET, mapping_at(data, f"secret{suffix}")), (CONFIG_MAP, mapping_at(data, f"configMap{suffix}"))
-    return [(kind, source) for kind, source in both if source]
-
-
-def _sources(volume: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
-    """Return the kind and the reference of each Secret or ConfigMap that a volume mounts."""
-    return [found for one in (volume, *mappings_at(volume, "projected", "sources")) for found in _refs(one, "")]
-
-
-def _name(source: dict[str, Any]) -> str:
-    return text_at(source, "secretName") or text_at(source, "name")
-
-
-def _needed(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
-    return [] if source.get("optional") else [Reference(kind, _name(source), key) for key in keys or [""]]
+                for kind, source in sources_in(mapping_at(variable, "valueFrom"), "KeyRef"):
+                    yield from required_references(kind, source, [text_at(source, "key")])
+            for loaded in mappings_at(container.spec, "envFrom"):
+                for kind, source in sources_in(loaded, "Ref"):
+                    yield from required_references(kind, source, [])
 
 
 @dataclass(eq=False, repr=False)
@@ -307,18 +275,18 @@ class Container:
         return next(iter([*usual, *self.ports, *signs.ports]), 0)
 
     def _content(self, kind: str, source: dict[str, Any]) -> dict[str, str] | None:
-        holder = self.workload.release.find(kind, self.workload.namespace, _name(source))
+        holder = self.workload.release.find(kind, self.workload.namespace, source_name(source))
         return content_of(holder) if holder else None
 
     def _value(self, kind: str, source: dict[str, Any], key: str) -> Value:
-        return Value((self._content(kind, source) or {}).get(key), f"the key {key} of the {kind} {_name(source)}")
+        return Value((self._content(kind, source) or {}).get(key), f"the key {key} of the {kind} {source_name(source)}")
 
     @cached_property
     def variables(self) -> dict[str, Value]:
         """Its environment, by name."""
         environment: dict[str, Value] = {}
         for source_of in mappings_at(self.spec, "envFrom"):
-            for kind, source in _refs(source_of, "Ref"):
+            for kind, source in sources_in(source_of, "Ref"):
                 keys = self._content(kind, source) or {}
                 environment |= {text_at(source_of, "prefix") + key: self._value(kind, source, key) for key in keys}
         for source_of in mappings_at(self.spec, "env"):
@@ -331,7 +299,7 @@ class Container:
             else:
                 known = re.sub(r"\$\((\w+)\)", lambda use: _expanded(use, environment), text_at(source_of, "value"))
             environment[name] = Value(known, f"the variable {name}")
-            for kind, source in _refs(mapping_at(source_of, "valueFrom"), "KeyRef"):
+            for kind, source in sources_in(mapping_at(source_of, "valueFrom"), "KeyRef"):
                 environment[name] = self._value(kind, source, text_at(source, "key"))
         return environment
 
@@ -345,7 +313,7 @@ class Container:
         by_path = {}
         for path, mount in self.mounts.items():
             part = text_at(mount, "subPath")
-            for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
+            for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
                 chosen = {text_at(item, "path"): text_at(item, "key") for item in mappings_at(source, "items")}
                 content = self._content(kind, source)
                 keys = chosen or {key: key for key in ([part] if part and content is None else content or ())}
@@ -380,15 +348,17 @@ class Container:
     @cached_property
     def unseen(self) -> str:
         """The name of an object that may hold any of its settings, but is not in the manifests; empty if none."""
-        sources = [found for one in mappings_at(self.spec, "envFrom") for found in _refs(one, "Ref")]
+        sources = [found for one in mappings_at(self.spec, "envFrom") for found in sources_in(one, "Ref")]
         for path, mount in self.mounts.items():
-            for kind, source in _sources(self.workload.volumes.get(text_at(mount, "name"), {})):
-                is_credential = re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {_name(source)}")
-                is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {_name(source)}")
+            for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
+                is_credential = re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {source_name(source)}")
+                is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {source_name(source)}")
                 if not is_credential and (kind == CONFIG_MAP or is_named_config):
                     sources.append((kind, source))
         rendered = {(resource.kind, resource.name) for resource in self.workload.release.objects}
-        return next((f"the {kind} {_name(one)}" for kind, one in sources if (kind, _name(one)) not in rendered), "")
+        return next(
+            (f"the {kind} {source_name(one)}" for kind, one in sources if (kind, source_name(one)) not in rendered), ""
+        )
 
     def mount_of(self, path: str) -> dict[str, Any]:
         """Return the mount that holds a path, or an empty mapping."""
@@ -404,4 +374,4 @@ class Container:
 def _expanded(use: re.Match[str], variables: dict[str, Value]) -> str:
     """Return what `$(NAME)` stands for. A long value stays unexpanded, so that a chain of them cannot explode."""
     known = variables[use[1]].text if use[1] in variables else None
-    return known if known is not None and len(known) <= 253 else use[0]
+    return known if known is not None and len(known) <= _LONGEST_HOST else use[0]

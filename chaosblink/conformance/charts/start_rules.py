@@ -12,7 +12,8 @@ from difflib import get_close_matches
 
 from chaosblink.conformance.charts.addresses import Address, nearest_service
 from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, matches, text_at, texts_at
-from chaosblink.conformance.charts.release import CONFIG_MAP, SECRET, Reference, Workload, content_of
+from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET, Reference, content_of
+from chaosblink.conformance.charts.release import Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
@@ -43,8 +44,9 @@ def workloads(release: ChartRelease) -> ChartFindings:
         is_refused = not workload.is_job and not matches(mapping_at(workload.object.spec, "selector"), workload.labels)
         yield Violation(f"the selector of {workload} does not match its own pods") if is_refused else HOLDS
     for kind in dict.fromkeys(container.kind for container in release.servers):
-        for servers in (one for one in release.sets(kind) if not pod_count(one)):
-            yield Violation(f"{names_of(servers)} has zero replicas", "raise the number of replicas")
+        for servers in release.sets(kind):
+            if not pod_count(servers):
+                yield Violation(f"{names_of(servers)} has zero replicas", "raise the number of replicas")
     for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
         if leader_kill_of(workload) and (claim := _shared_claim(workload)):
             why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
@@ -80,8 +82,9 @@ def volumes(release: ChartRelease) -> ChartFindings:
             for container in workload.all_containers
             for one in mappings_at(container.spec, "volumeMounts")
         ]
-        for name in (name for name in mounted if name not in workload.volumes):
-            yield Violation(f"{workload} mounts the volume {name}, which it does not define")
+        for name in mounted:
+            if name not in workload.volumes:
+                yield Violation(f"{workload} mounts the volume {name}, which it does not define")
 
 
 @chart_rule(
@@ -113,11 +116,10 @@ def _absent(release: ChartRelease, workload: Workload, needed: Reference, unused
     # An operator may create it.
     if any(resource.name == name or name in texts_at(resource.spec).values() for resource in release.custom):
         return expected
-    for other in (
-        resource for resource in unused if resource.name == name and not any(map(_COPIED.search, resource.annotations))
-    ):
-        why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
-        return Violation(why, "make the object in the pods' namespace")
+    for other in unused:
+        if other.name == name and not any(map(_COPIED.search, other.annotations)):
+            why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
+            return Violation(why, "make the object in the pods' namespace")
     near = [resource.name for resource in unused if resource.namespace == workload.namespace]
     alike = [one for one in near if one.endswith(f"-{name}")]
     if alike := alike or (get_close_matches(name, near, 1, 0.9) if kind == CONFIG_MAP else []):

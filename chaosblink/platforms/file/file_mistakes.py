@@ -126,9 +126,10 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
         return
     clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
     known = dict.fromkeys(each.partition("+")[0] for each in clients)
-    for name in (each for each in named.split(",") if each not in map(str.lower, known)):
-        step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
-        yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
+    for name in named.split(","):
+        if name not in map(str.lower, known):
+            step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
+            yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
 
 
 def _missing_commands(part: Part) -> Iterator[str]:

@@ -221,8 +221,8 @@ def _session(person: Person, opened: Opened) -> Generator[Request, Response, dic
     identity = value_of("session", answer, "sessionId")
     opened(_json(person, "logout", "DELETE", f"/v2/sessions/{identity}", {}))
     answer = yield check_password(person, identity)
-    if answer.status == 400 and ABOUT_THE_PASSWORD.search(said := quotes.reason(answer.body)):
-        raise WrongPassword("password:400", said)
+    if answer.status == 400 and ABOUT_THE_PASSWORD.search(message := quotes.reason(answer.body)):
+        raise WrongPassword("password:400", message)
     return {"sessionId": identity, "sessionToken": value_of("password", answer, "sessionToken")}
 
 

@@ -125,9 +125,9 @@ def _through_the_pages(
 def _filled_in(person: Person, step: str, answer: Response, filled: set[str]) -> Request:
     """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
     page = Page(answer.body)
-    if said := page.texts["error"]:
-        kind = WrongPassword if step == "password" and ABOUT_THE_PASSWORD.search(said) else LoginFailed
-        raise kind(f"{step}:refused", said)
+    if message := page.texts["error"]:
+        kind = WrongPassword if step == "password" and ABOUT_THE_PASSWORD.search(message) else LoginFailed
+        raise kind(f"{step}:refused", message)
     check(step, answer)
     form, entries = page.form, {"password": person.password, "skip": "true", "loginName": person.login_name}
     if "id" in form.hidden and not form.fields - {""}:  # the last page of a native application's login

@@ -75,8 +75,8 @@ def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda
     places |= {"token_at": token.path, "userinfo_at": userinfo.path}
     user = {key: account[key] for key in account.keys() & {"username", "password"}}
     granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
-    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(said := quotes.reason(granted.body)):
-        raise WrongPassword(f"token:{granted.status}", said)
+    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(message := quotes.reason(granted.body)):
+        raise WrongPassword(f"token:{granted.status}", message)
     tokens = with_grant("token", Tokens("", "", session=places, way=PASSWORD_GRANT), granted)
     opened(revocation(account, tokens))
     answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {tokens.access_token}"})
@@ -295,10 +295,10 @@ class OpenIdPath(LoginPath):
         async with session(self._provider.address, self._tls, limit=1) as client:
             return await self._send(client, request)
 
-    def without_secrets(self, said: str) -> str:
+    def without_secrets(self, message: str) -> str:
         """Return the provider's words, fit to be printed."""
         hidden = ("password", "client_secret", "login_client_token")
-        return quotes.safe(said, (account.get(key, "") for account in self.accounts for key in hidden))
+        return quotes.safe(message, (account.get(key, "") for account in self.accounts for key in hidden))
 
     async def _send(self, client: aiohttp.ClientSession, request: Request) -> Response:
         issuer, secured = urlsplit(self._provider.issuer), bool(self._provider.ca_file and not request.to)

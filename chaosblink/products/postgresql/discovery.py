@@ -7,11 +7,9 @@ called by the engine (`ProductDiscovery` in discovery/members.py).
 
 from __future__ import annotations
 
-import getpass
 import re
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -22,8 +20,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
 from chaosblink.components import names, own_machine
-from chaosblink.components.entry import CA, Url
-from chaosblink.components.tls import BUNDLES
+from chaosblink.components.entry import Url
 from chaosblink.discovery.members import (
     Cluster,
     Member,
@@ -31,26 +28,19 @@ from chaosblink.discovery.members import (
     first_set_variable,
     is_a_member,
     located,
-    machines,
     runs_here,
     seen_from_here,
     web_client,
 )
 from chaosblink.instances import Instance, PlatformError, authority, one_line
-from chaosblink.products.postgresql import callers_settings, libpq
+from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED
 from chaosblink.products.postgresql.description import PATRONI, PostgresqlEntry
+from chaosblink.products.postgresql.libpq_login import LibpqLogin
 from chaosblink.products.postgresql.manager_defaults import (
     PATRONI_PORT,
 )
-from chaosblink.products.postgresql.parameters import (
-    CLIENT_CERTIFICATE,
-    CRL,
-    PROTECTIONS,
-    SECURITY_PARAMETERS,
-    as_libpq_parameters,
-)
-from chaosblink.products.postgresql.readings import BEGIN, read_only_transaction
+from chaosblink.products.postgresql.readings import read_only_transaction
 from chaosblink.products.postgresql.server import IDENTITY, Postgresql
 from chaosblink.products.postgresql.survey import STANDBYS_QUERY
 from chaosblink.system.environment import CALLERS
@@ -79,55 +69,6 @@ _NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
 
 class _Refused(PlatformError):
     """Patroni's API has refused its login, which is then not tried elsewhere."""
-
-
-class _Login:
-    """The account that libpq would use: from the URL, its service file, its variables and its password file."""
-
-    def __init__(self, url: Url, user: str = "") -> None:
-        """`user` takes the place of the caller's own name."""
-        try:
-            own = as_libpq_parameters(url.options)
-            usual = callers_settings.resolved(
-                {key: own[key] for key in ("service", "passfile", *SECURITY_PARAMETERS) if key in own}
-            )
-            user = url.username or usual.get("user") or user or getpass.getuser()
-            options = {key: usual[key] for key in SECURITY_PARAMETERS if key in usual} | own
-            path = url.path or usual.get("dbname", "")
-            self._values = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
-        except ValueError as error:
-            raise PlatformError(str(error)) from None
-        self.password = self._values.pop("password", "") or usual.get("password", "")
-        self._passfile, self._given = usual.get("passfile"), [host for host, _ in url.hosts]
-        self._mode = self._values.get("sslmode", "verify-ca" if CA in self._values else "prefer")
-        self.checks_names = self._mode == "verify-full"
-        if self._mode.startswith("verify") and CA not in self._values:
-            # Anybody can get a certificate from a public CA, so those count only together with the name.
-            files = (CALLERS.get("SSL_CERT_FILE", ""), *(BUNDLES if self.checks_names else ()))
-            if not (found := next((file for file in files if Path(file).is_file()), "")):
-                raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
-            self._values[CA] = found
-
-    @contextmanager
-    def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
-        """Yield a read-only transaction, and keep a password that has come from the password file."""
-        values = self._values
-        options = libpq.parameters(host, port, values["username"], database or values["dbname"], self.password)
-        options |= libpq.secured(self._mode, values.get(CA, "")) | {"passfile": self._passfile}
-        options |= {key: values[key] for key in (*CLIENT_CERTIFICATE, CRL, *PROTECTIONS) if key in values}
-        with closing(libpq.connect_to_first_host(options, [] if host in self._given else self._given)) as link:
-            self.password = link.info.password or ""
-            link.execute(BEGIN)
-            yield link
-            link.execute("ROLLBACK")
-
-    def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
-        """Return the cluster of these members, with `more` keys in its entry."""
-        settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
-        files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
-        account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
-        entry = {**machines(found), **settings, **more, "account": account | more.get("account", {})}
-        return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})
 
 
 @dataclass(frozen=True)
@@ -181,13 +122,13 @@ def clusters(url: Url) -> list[Cluster]:
     if url.scheme not in PostgresqlEntry.schemes:
         name, found, keys = _of_patroni(url)
         servers = Url("postgresql", [(member.host, member.port) for member in found], "", "", "", {})
-        login = _Login(replace(servers, hosts=[]), "postgres")
+        login = LibpqLogin(replace(servers, hosts=[]), "postgres")
         if login.checks_names and url.scheme != "https":
             raise PlatformError(
                 "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
             )
         return [login.cluster(_ask_first_server(login, servers).cluster or name, found, _with_etcd(keys))]
-    login = _Login(url)
+    login = LibpqLogin(url)
     report = _ask_first_server(login, url)
     if from_patroni := _of_its_patroni(login, report):
         found, keys = from_patroni
@@ -230,7 +171,7 @@ def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
     return found
 
 
-def _ask_first_server(login: _Login, url: Url) -> _ServerReport:
+def _ask_first_server(login: LibpqLogin, url: Url) -> _ServerReport:
     """Return the report of the first host of a URL that answers; PlatformError if none does."""
     step = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
 
@@ -248,7 +189,7 @@ def _ask_first_server(login: _Login, url: Url) -> _ServerReport:
         raise PlatformError(f"{error}; {step}") from None
 
 
-def _ask_server(login: _Login, at: Member) -> _ServerReport:
+def _ask_server(login: LibpqLogin, at: Member) -> _ServerReport:
     """Ask one server about itself and its neighbours."""
     with login.reading(at.host, at.port) as link:
         report = _ServerReport(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
@@ -317,7 +258,7 @@ def _patroni_member(values: dict[str, Any]) -> Member:
     return Member(values["name"], host, int(values.get("port", Postgresql.port)))
 
 
-def _of_its_patroni(login: _Login, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
+def _of_its_patroni(login: LibpqLogin, report: _ServerReport) -> tuple[list[Member], dict[str, Any]] | None:
     """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
 
     Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
@@ -341,20 +282,21 @@ def _of_its_patroni(login: _Login, report: _ServerReport) -> tuple[list[Member],
     return None
 
 
-def _of_repmgr(login: _Login, report: _ServerReport) -> list[Member]:
+def _of_repmgr(login: LibpqLogin, report: _ServerReport) -> list[Member]:
     """Return the members in repmgr's table; none if there is no such table, or if one is out of reach."""
     if not report.repmgr_database:
         return []
     with suppress(psycopg.Error, KeyError), login.reading(*report.asked[1:], report.repmgr_database) as link:
         nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
         found = [
-            report.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()
+            report.reached(str(conninfo["host"]), int(conninfo.get("port") or Postgresql.port), name)
+            for name, conninfo in nodes.items()
         ]
         return found if all(member.host for member in found) else []
     return []
 
 
-def _of_replication(login: _Login, first: _ServerReport, url: Url) -> list[Member]:
+def _of_replication(login: LibpqLogin, first: _ServerReport, url: Url) -> list[Member]:
     """Return the members that the replication leads to; PlatformError if some cannot be located.
 
     No server knows the port on which its standby listens, so we try the server's own.
@@ -384,7 +326,7 @@ def _of_replication(login: _Login, first: _ServerReport, url: Url) -> list[Membe
 
 
 def _crawl(
-    login: _Login, first: _ServerReport, given: list[Member]
+    login: LibpqLogin, first: _ServerReport, given: list[Member]
 ) -> tuple[list[_ServerReport], dict[Member, BaseException]]:
     """Return each server's answer, if possible from its own address, and the error at each other address."""
     answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}

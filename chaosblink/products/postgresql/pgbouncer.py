@@ -61,8 +61,9 @@ def _upstream(servers: Postgresql, _leader: Instance) -> _Upstream | None:
             raise NotChecked(why, f"add {user} to its stats_users") from None
         return None  # it is another pooler, or its console has other accounts
     if any((row["local_addr"], row["local_port"]) == reached for row in clients):
-        for row in (row for row in databases if row["name"] == database and row["host"]):
-            return _Upstream(row["host"], row["port"], is_beside)
+        for row in databases:
+            if row["name"] == database and row["host"]:
+                return _Upstream(row["host"], row["port"], is_beside)
     return None
 
 

@@ -166,7 +166,7 @@ def _fsync(servers: Servers) -> Found:
 )
 def unlogged(servers: Servers) -> Found:
     database = servers.read(read_application, servers.leader)
-    if tables := [x for x in database["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
+    if tables := [table for table in database["unlogged"] if not _DISPOSABLE.fullmatch(table)]:
         more = f" and {len(tables) - 5} more" if tables[5:] else ""
         command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
         where = f"in the database {database['database']} on {servers.leader.name}"

@@ -106,9 +106,10 @@ def to_append(servers: Servers, states: Mapping[str, State]) -> str:
     for server_name, state in states.items():
         if 0 < state.info.get("total_system_memory", 0) < 2 * state.info["used_memory"]:
             return f"first give {server_name} more memory, because the fork that writes the file can double its use"
+    save = how_to_save(*(state.info for state in states.values()))
     return servers.if_healthy(
         f"on {', '.join(states)}, one at a time, run `CONFIG SET appendonly yes`, wait until INFO shows no rewrite "
-        f"scheduled, in progress or failed, and then {how_to_save(*(state.info for state in states.values()))}; this forks "
+        f"scheduled, in progress or failed, and then {save}; this forks "
         "the server and writes all data to its disk; never just restart with the new setting, which can lose all data"
     )
 

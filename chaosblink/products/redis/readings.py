@@ -96,14 +96,19 @@ class State:
     @property
     def users(self) -> dict[str, frozenset[str]]:
         """Each enabled user's password hashes, or `nopass`."""
-        return {name: frozenset(x for x in words if x == "nopass" or x[0] == "#") for name, words in self.acl.items()}
+        return {
+            name: frozenset(word for word in words if word == "nopass" or word[0] == "#")
+            for name, words in self.acl.items()
+        }
 
     @property
     def restricted(self) -> list[str]:
         """The users that may not run every command."""
         if self.version < (6,):
             return []
-        return [name for name, words in self.acl.items() if "+@all" not in words or any(x[0] == "-" for x in words)]
+        return [
+            name for name, words in self.acl.items() if "+@all" not in words or any(word[0] == "-" for word in words)
+        ]
 
     @property
     def was_changed(self) -> bool:
@@ -255,13 +260,14 @@ def read_views(component: Server, server: Instance) -> dict[str, View]:
         try:
             own = link.info()
             deaf_to = _deaf_to(link, own, sentinels.service.value("username"), server_names(sentinels))
-            for master in (each for each in sentinel_entries(link, "SENTINEL MASTERS") if each["name"] in names):
-                name = master["name"]
-                replicas, peers = (
-                    sentinel_entries(link, "SENTINEL REPLICAS", name),
-                    sentinel_entries(link, "SENTINEL SENTINELS", name),
-                )
-                views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
+            for master in sentinel_entries(link, "SENTINEL MASTERS"):
+                if master["name"] in names:
+                    name = master["name"]
+                    replicas, peers = (
+                        sentinel_entries(link, "SENTINEL REPLICAS", name),
+                        sentinel_entries(link, "SENTINEL SENTINELS", name),
+                    )
+                    views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
             user = shlex.quote(sentinels.service.value("username") or "default")

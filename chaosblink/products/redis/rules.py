@@ -77,11 +77,8 @@ def lone_master(servers: Servers) -> Found:
     if late := [name for name, state in states.items() if int(state.settings[MAX_LAG]) > _LONGEST_LAG_S]:
         why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
         yield Finding(why, fixes.to_need_a_replica(servers, states))
-    if (
-        states
-        and not late
-        and all("0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values())
-    ):
+    all_stop = all("0" not in (state.settings[MIN_REPLICAS], state.settings[MAX_LAG]) for state in states.values())
+    if states and all_stop and not late:
         lag = max(int(state.settings[MAX_LAG]) for state in states.values())
         yield Unexamined(
             f"whether you can afford to lose about {lag} s of confirmed writes ({MAX_LAG}): Redis is always "
@@ -145,16 +142,18 @@ def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
                 )
 
 
-def _to_log_in(one: str, states: dict[str, State]) -> str:
+def _to_log_in(server_name: str, states: dict[str, State]) -> str:
     """Return how to give a server the `masterauth` of another one that all accept; empty if there is none."""
     for name, model in states.items():
         if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
+            models_user = replication_user(model)
             user = (
                 []
-                if replication_user(model) == replication_user(states[one])
-                else [f"masteruser {shlex.quote(replication_user(model))}"]
+                if models_user == replication_user(states[server_name])
+                else [f"masteruser {shlex.quote(models_user)}"]
             )
-            return f"{fixes.to_set({one: states[one]}, *user, 'masterauth PASSWORD')}, with the masterauth of {name}"
+            fix = fixes.to_set({server_name: states[server_name]}, *user, "masterauth PASSWORD")
+            return f"{fix}, with the masterauth of {name}"
     return ""
 
 

@@ -107,7 +107,9 @@ def is_off(value: object) -> bool:
 
 def doubts(server: State) -> dict[str, str]:
     """Return each setting that is neither judged nor harmless at its value, with its effect if that is known."""
-    settings = {re.sub("^primary", "master", key).replace("slave", "replica"): x for key, x in server.settings.items()}
+    settings = {
+        re.sub("^primary", "master", key).replace("slave", "replica"): text for key, text in server.settings.items()
+    }
     effects = {name: _doubt(name, value, server) for name, value in settings.items()}
     return {name: why for name, why in effects.items() if why is not None}
 

@@ -70,8 +70,11 @@ def candidate(servers: Servers) -> Found:
             why = f"{server_name} reaches no replica that it may promote" + (tried and f" (no answer from {tried})")
             yield Finding(why, _TO_BE_REACHED)
     names = tuple(failover.candidates)
-    for stale in (name for name in names if not failover.follows(name)):
-        yield Finding(f"the Sentinels would promote {stale}, which lacks the master's writes", "repair its replication")
+    for stale in names:
+        if not failover.follows(stale):
+            yield Finding(
+                f"the Sentinels would promote {stale}, which lacks the master's writes", "repair its replication"
+            )
     yield Successor(failover.leader, names)
 
 

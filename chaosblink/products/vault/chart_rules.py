@@ -387,5 +387,6 @@ def injector(release: ChartRelease) -> ChartFindings:
         for workload in (
             release.behind(resource) if resource and re.match("vault|openbao", text_at(hook, "name")) else ()
         ):
-            why = f"{workload} has one pod, and its webhook has `failurePolicy: {text_at(hook, 'failurePolicy') or 'Fail'}`"
+            policy = text_at(hook, "failurePolicy") or "Fail"
+            why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
             yield Violation(why, values=release.repair(workload, "vault-injector")) if workload.replicas == 1 else HOLDS

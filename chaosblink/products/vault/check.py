@@ -30,11 +30,11 @@ class Answered(PlatformError):
     def __init__(self, answer: httpx.Response) -> None:
         self.status = answer.status_code
         try:
-            said = " ".join(map(str, answer.json()["errors"]))
+            message = " ".join(map(str, answer.json()["errors"]))
         except (ValueError, KeyError, TypeError):
-            said = answer.text
-        self.said = " ".join(said.split())[:300] or answer.reason_phrase
-        super().__init__(f"{answer.request.method} {answer.url.path} got {self.status}: {self.said}")
+            message = answer.text
+        self.message = " ".join(message.split())[:300] or answer.reason_phrase
+        super().__init__(f"{answer.request.method} {answer.url.path} got {self.status}: {self.message}")
 
 
 def accepted(answer: httpx.Response) -> httpx.Response:
@@ -46,11 +46,11 @@ def accepted(answer: httpx.Response) -> httpx.Response:
 
 def advised(refusal: Answered) -> str:
     """Return a refusal of a request for the scratch data, with a remedy if Vault's words name the cause."""
-    if "invalid token" in refusal.said:
+    if "invalid token" in refusal.message:
         return f"{refusal}; put a valid token into the Secret"
-    if "permission denied" in refusal.said:  # Vault says the same for a path without an engine
+    if "permission denied" in refusal.message:  # Vault says the same for a path without an engine
         return f"{refusal}; use a token that has not expired and has the policy for chaos/*, and check mount"
-    return f"{refusal}; check mount" if "no handler for route" in refusal.said else str(refusal)
+    return f"{refusal}; check mount" if "no handler for route" in refusal.message else str(refusal)
 
 
 def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:

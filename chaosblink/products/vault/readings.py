@@ -112,7 +112,11 @@ def _heard(vault: Vault, leader: Instance) -> set[str]:
     with suppress(NotChecked, ValueError, KeyError):
         nodes = _with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
         since = vault.request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
-        fresh = (x for x in nodes if x["last_echo"] and datetime.fromisoformat(x["last_echo"]).timestamp() > since)
+        fresh = (
+            node
+            for node in nodes
+            if node["last_echo"] and datetime.fromisoformat(node["last_echo"]).timestamp() > since
+        )
         return {each["cluster_address"].partition("//")[2] for each in fresh}
     return set()
 

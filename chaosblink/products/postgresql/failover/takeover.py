@@ -108,7 +108,7 @@ class Manager:
         """Yield the settings and states that no rule judges."""
         for server in self.standbys:
             rows = self.state(server).rows("pg_settings")
-            changed = {x["name"]: x["changed"] for x in rows if known.OF_REPLICATION.fullmatch(x["name"])}
+            changed = {row["name"]: row["changed"] for row in rows if known.OF_REPLICATION.fullmatch(row["name"])}
             for setting in known.POSTGRESQL.others(changed, server.name):
                 if server in self.candidates or setting.name in known.OF_FOLLOWERS:
                     yield setting

@@ -1,0 +1,64 @@
+"""Follows a pod's references to Secrets and ConfigMaps in rendered manifests.
+
+Variables, `envFrom` and volumes each refer to them under other field names. A *source* is such a reference: the
+mapping with the object's name, and perhaps a `key`, `items` or `optional`.
+"""
+
+from __future__ import annotations
+
+import base64
+from typing import Any, NamedTuple
+
+from chaosblink.conformance.charts.objects import (
+    Object,
+    mapping_at,
+    mappings_at,
+    text_at,
+    texts_at,
+)
+
+SECRET, CONFIG_MAP = "Secret", "ConfigMap"
+
+
+class Reference(NamedTuple):
+    """An object that a pod needs in its own namespace, and the key that it needs from that, if any."""
+
+    kind: str
+    name: str
+    key: str = ""
+
+
+def content_of(holder: Object) -> dict[str, str]:
+    """Return the keys of a ConfigMap or a Secret with their texts."""
+    if holder.kind != SECRET:
+        return dict.fromkeys(texts_at(holder.data, "binaryData"), "") | texts_at(holder.data, "data")
+    decoded = {key: _decoded(value) for key, value in texts_at(holder.data, "data").items()}
+    return decoded | texts_at(holder.data, "stringData")
+
+
+def _decoded(encoded: str) -> str:
+    try:
+        return base64.b64decode(encoded).decode("latin-1")
+    except ValueError:
+        return encoded
+
+
+def sources_in(data: dict[str, Any], suffix: str) -> list[tuple[str, dict[str, Any]]]:
+    """Return the kind and the reference of each Secret or ConfigMap under `secretSUFFIX` or `configMapSUFFIX`."""
+    both = (SECRET, mapping_at(data, f"secret{suffix}")), (CONFIG_MAP, mapping_at(data, f"configMap{suffix}"))
+    return [(kind, source) for kind, source in both if source]
+
+
+def mounted_sources(volume: dict[str, Any]) -> list[tuple[str, dict[str, Any]]]:
+    """Return the kind and the reference of each Secret or ConfigMap that a volume mounts."""
+    return [found for one in (volume, *mappings_at(volume, "projected", "sources")) for found in sources_in(one, "")]
+
+
+def source_name(source: dict[str, Any]) -> str:
+    """Return the name of the object that a source refers to."""
+    return text_at(source, "secretName") or text_at(source, "name")
+
+
+def required_references(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
+    """Return a reference for each key that a pod needs from a source; none if that is optional."""
+    return [] if source.get("optional") else [Reference(kind, source_name(source), key) for key in keys or [""]]
