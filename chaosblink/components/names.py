@@ -39,6 +39,12 @@ def prepare(*hosts: str) -> None:
             _ask(host)
 
 
+def looked_up(host: str) -> list[str]:
+    """Return a host's addresses like `addresses`, but without starting a thread that keeps them fresh."""
+    prepare(host)
+    return _answers.get(host, [host])
+
+
 def addresses(host: str) -> list[str]:
     """Return a host's latest addresses, those of IPv4 if it has any; none if the name does not exist."""
     if not host or is_address(host):

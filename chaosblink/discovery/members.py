@@ -183,8 +183,7 @@ def _is_loopback(host: str) -> bool:
 
 
 def _addresses(host: str) -> set[str]:
-    names.prepare(host)
-    return set(names._answers.get(host, [host]))
+    return set(names.looked_up(host))
 
 
 def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:

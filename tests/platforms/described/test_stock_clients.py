@@ -33,7 +33,7 @@ def spec_of(folder, kind, query="", keys=""):
 )
 def test_postgresqls_clients_have_only_the_urls_timeouts(tmp_path, monkeypatch, query, expected):
     monkeypatch.setattr(postgresql, "own_sweeper", lambda: SimpleNamespace(name="ours"))
-    options = postgresql._database(spec_of(tmp_path, "postgresql", query))
+    options = postgresql._connection_options(spec_of(tmp_path, "postgresql", query))
     assert {key: value for key, value in options.items() if "timeout" in key or "keepalives" in key} == expected
 
 

@@ -308,11 +308,12 @@ def test_plain_http_names_no_members_whose_names_are_checked(monkeypatch, caller
     caller("PGSSLMODE", mode)
     monkeypatch.setattr(postgresql, "runs_here", lambda *_: True)
     with web({"/cluster": {"members": [{"name": "db1", "host": HERE, "port": (own := free_port())}]}}) as (port, _):
-        monkeypatch.setattr(postgresql, "_PATRONI_PORT", port)
-        login = postgresql._Login(postgresql.Url("postgresql", [(HERE, own)], "app", "", "", {}))
+        monkeypatch.setattr(postgresql, "PATRONI_PORT", port)
+        login = postgresql.LibpqLogin(postgresql.Url("postgresql", [(HERE, own)], "app", "", "", {}))
         facts = "", "", False, "", HERE, HERE, 1, own, "app", True, None, True
         assert (
-            bool(postgresql._of_its_patroni(login, postgresql._Seen(Member("", HERE, own), [], [], *facts))) is is_asked
+            bool(postgresql._of_its_patroni(login, postgresql._ServerReport(Member("", HERE, own), [], [], *facts)))
+            is is_asked
         )
         assert ("plain HTTP" not in refusal(f"http://{HERE}:{port}")) is is_asked
 

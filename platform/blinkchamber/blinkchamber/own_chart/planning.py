@@ -17,7 +17,8 @@ import click
 from blinkchamber.own_chart.zitadel import ACCOUNT
 from chaosblink.conformance.charts import objects, reading
 from chaosblink.conformance.charts.objects import Object, text_at
-from chaosblink.conformance.charts.release import SECRET, Release
+from chaosblink.conformance.charts.references import SECRET
+from chaosblink.conformance.charts.release import Release
 from chaosblink.conformance.charts.renderer import Chart, Renderer
 from chaosblink.conformance.charts.rules import ChartRelease
 from chaosblink.instances import PlatformError, refuse
