@@ -48,7 +48,7 @@ _ROUND, _UNSERVED, _RELEASED = "round", "unserved.json", "released"
 def _fault_events(run: command.Command, name: str) -> list[dict[str, Any]]:
     """Return the events of the round in progress in which its fault took effect (`bitten`) or ended (`reverted`)."""
     try:
-        timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), TIMELINE).read_bytes()
+        timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
     except FileNotFoundError:
         return []
     events = [json.loads(line) for line in timeline.split(b"\n")[:-1] if b'"fault"' in line]
