@@ -14,18 +14,20 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.environment import DESCRIPTION
 
 PREFIX = "chaosblink."
+_OF_THE_ENGINE = {PREFIX + group for group in ("places", "discovery", "chart_rules", "file_checks")}
 
 
 @cache
 def _entry_points() -> list[EntryPoint]:
     """Read all entry points once. In a run's pod, they include those that came with the platform file.
 
-    PlatformError if the engine's own are missing, because every store and fault would then seem to be unknown.
+    PlatformError if some of the engine's own are missing, as in an editable installation of an older checkout.
+    Stores and faults would then seem to be unknown, and rules would be left out in silence.
     """
     if file := os.environ.get(DESCRIPTION):
         sys.path.append(str(Path(file).parent))
     found = [point for package in distributions() for point in package.entry_points if point.group.startswith(PREFIX)]
-    if not any(point.group == PREFIX + "places" for point in found):
+    if not {point.group for point in found} >= _OF_THE_ENGINE:
         raise PlatformError(REINSTALL)
     return found
 
