@@ -27,13 +27,13 @@ from chaosblink.system.holder import HOLDER
 from tests.support.process_target import ProcessTarget
 
 RUN = """
-import os, sys, threading
+import os, signal, sys
 from pathlib import Path
 sys.path.insert(0, sys.argv[1])
 from tests.support.process_target import ProcessTarget
 with ProcessTarget(Path(sys.argv[2])).hold():
     print(os.environ["CHAOSBLINK_HOLDER"], flush=True)
-    threading.Event().wait()
+    signal.pause()
 """
 
 

@@ -25,7 +25,7 @@ from tests.support.process_target import ProcessTarget
 HEALED_WITHIN_S = 60.0
 """Healing takes a second on an idle machine, but a new process can need more than 15 s with both cores busy."""
 RUN = """
-import sys, threading
+import signal, sys
 from pathlib import Path
 sys.path.insert(0, sys.argv[1])
 from tests.support.process_target import ProcessTarget, guardian_of
@@ -35,7 +35,7 @@ target = ProcessTarget(Path(sys.argv[2]))
 guardian.PROGRAM = guardian_of(target)
 inject(target, "pause", "identity/any", ttl=float(sys.argv[3]), seed=1)
 print("injected", flush=True)
-threading.Event().wait()
+signal.pause()
 """
 
 

@@ -181,7 +181,7 @@ def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, 
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
-    streams = SimpleNamespace(told=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
+    streams = SimpleNamespace(spec=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
     with scratch.removed(target, streams, lambda _: None):
         ledger.add(target, streams.spec)
         master.rpush(key("run", PATHS[0].path), "1")

@@ -1,7 +1,6 @@
 """Another package's store declares its entry, its signs and its advice as the engine's products do."""
 
 import sys
-from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +9,7 @@ from chaosblink.runs.preflight import remedy
 from chaosblink.system.text_files import FileError
 from tests.support.advice import advice_on
 from tests.support.described.shop import box
+from tests.support.fake_target import fake_target
 from tests.support.process_state import forget_entry_points
 
 MODULE = """
@@ -76,7 +76,7 @@ def test_a_wrong_value_or_another_products_key_is_refused(tmp_path, keys, said):
 
 
 def test_its_advice_reaches_the_check_and_the_report():
-    assert remedy(SimpleNamespace(), "ledger", "one is silent (bad key)") == "correct api_key in the platform file"
+    assert remedy(fake_target(), "ledger", "one is silent (bad key)") == "correct api_key in the platform file"
     row = {"experiment": "ledger-leader-kill", "promise": "a", "verdict": "fail", "why": "2 lost", "measured": {}}
     assert advice_on({"ledger": {"copies": "1"}}, row) == ["copies is 1."]
 

@@ -6,6 +6,7 @@ import base64
 import json
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -137,7 +138,7 @@ def test_a_run_whose_answers_are_slow_keeps_its_lease(
     api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, told_to_end: threading.Event
 ) -> None:
     def slow(_: str) -> None:
-        threading.Event().wait(0.8 * SHORT_S)
+        time.sleep(0.8 * SHORT_S)
 
     monkeypatch.setattr(lease, "HELD_S", SHORT_S)
     with target.hold():
