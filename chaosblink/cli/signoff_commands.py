@@ -15,6 +15,7 @@ import click
 
 from chaosblink.cli.options import clear_errors_of, verbose_option
 from chaosblink.instances import PlatformError
+from chaosblink.recording.files import PAGE
 from chaosblink.recording.snapshot import rate_in
 from chaosblink.system.terminal import is_verbose
 
@@ -136,7 +137,7 @@ def sign(
     _print(*_few(_waivers(decision), "waivers"), *_scope(decision.scope))
     if decision.accepted and (why := signature.distrust(run)):
         _print(f"Later runs will ignore this signature: {why}")
-    _print(f"report: {run / 'index.html'}")
+    _print(f"report: {run / PAGE}")
     _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
 
 

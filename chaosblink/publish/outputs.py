@@ -22,7 +22,7 @@ from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
 from chaosblink.publish.earlier import Earlier, comparison_of, without_headline
 from chaosblink.recording import snapshot, summary_file
-from chaosblink.recording.files import SUMMARY
+from chaosblink.recording.files import SUMMARY, SUMMARY_MARKDOWN
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import comparison_view, conditions, served
 from chaosblink.report.experiment_view import experiment_view
@@ -143,7 +143,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     if compared := comparison_of(folder, figures_of_run):
         summary = replace(summary, comparison=comparison_view.sentence(compared))
     summary_file.write(folder, summary)
-    text_files.write_text(folder / "summary.md", "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
+    text_files.write_text(folder / SUMMARY_MARKDOWN, "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
     return write_page(
         folder,
         "report.html.j2",

@@ -13,8 +13,9 @@ from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from chaosblink import __version__
 from chaosblink.recording import run_facts
+from chaosblink.recording.files import JUNIT, PAGE
 from chaosblink.recording.rule_results import FAIL, PASS, QUESTIONS, UNKNOWN
-from chaosblink.report.junit import FILE, write_suites
+from chaosblink.report.junit import write_suites
 from chaosblink.report.page import write_page
 from chaosblink.report.readiness import COLOURS, FORMAT, VERDICTS, Readiness, printable
 from chaosblink.system import text_files
@@ -34,7 +35,7 @@ def withdraw(folder: Path) -> None:
             metrics.unlink()  # this works on a full disk
         else:
             kept = ""
-        for name in ("index.html", FILE, JSON):
+        for name in (PAGE, JUNIT, JSON):
             (folder / name).unlink(missing_ok=True)
     except OSError as error:
         raise text_files.unwritten(folder, error) from None

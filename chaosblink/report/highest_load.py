@@ -21,6 +21,7 @@ from chaosblink.judgement.checkers.rounds import Round, superseded
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import verdicts_of
+from chaosblink.recording.files import HIGHEST_LOAD
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, round_step
@@ -29,7 +30,6 @@ from chaosblink.report.wording import WORDS
 from chaosblink.signoff.comparison import COLLAPSED
 from chaosblink.system import text_files
 
-FILE = "highest-load.json"
 KEPT = PASS
 _LOOKS = {
     PASS: Look("ok", shape="square"),
@@ -165,21 +165,23 @@ def _recovery_s(recorded: Round) -> float:
 
 def is_in(folder: Path) -> bool:
     """Return whether a folder is that of a search."""
-    return (folder / FILE).exists()
+    return (folder / HIGHEST_LOAD).exists()
 
 
 def read(folder: Path) -> Search:
     """Return the search in a folder; PlatformError if it has none."""
     try:
-        return msgspec.json.decode((folder / FILE).read_bytes(), type=Search)
+        return msgspec.json.decode((folder / HIGHEST_LOAD).read_bytes(), type=Search)
     except (OSError, msgspec.DecodeError):
-        raise PlatformError(f"{folder} has no usable {FILE}: name a folder of `chaosblink run --find-load`") from None
+        raise PlatformError(
+            f"{folder} has no usable {HIGHEST_LOAD}: name a folder of `chaosblink run --find-load`"
+        ) from None
 
 
 def write(folder: Path, search: Search) -> Path:
     """Write the figures and the page, and return the page."""
     content = {"format": text_files.FORMAT, "highest": search.highest, **asdict(search)}
-    text_files.write_text(folder / FILE, json.dumps(content, indent=1))
+    text_files.write_text(folder / HIGHEST_LOAD, json.dumps(content, indent=1))
     return write_page(folder, "highest_load.html.j2", search=search, figure=_chart(search), folder_of=folder_of)
 
 

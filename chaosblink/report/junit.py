@@ -16,14 +16,13 @@ from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.promises import of_run
 from chaosblink.recording import run_facts
-from chaosblink.recording.files import ROUND, TIMELINE, read_object
+from chaosblink.recording.files import JUNIT, ROUND, TIMELINE, read_object
 from chaosblink.recording.verdicts import NOT_RUN, NOT_TIMED, PASS, SUITES, Verdict
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import tested
 from chaosblink.report.wording import amount, sentence
 from chaosblink.system import text_files
 
-FILE = "junit.xml"
 RUN = "run"
 """The name of the cases about the run itself."""
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -59,8 +58,8 @@ def write_suites(suites: ElementTree.Element, run: Path) -> Path:
     del suites.attrib["skipped"]  # released files count these only for a suite
     ElementTree.indent(suites)
     text = ElementTree.tostring(suites, encoding="unicode", xml_declaration=True)
-    text_files.write_text(run / FILE, xml_text(text) + "\n")
-    return run / FILE
+    text_files.write_text(run / JUNIT, xml_text(text) + "\n")
+    return run / JUNIT
 
 
 def _case(experiment: str, verdict: Verdict, share: float, outcome: Outcome) -> ElementTree.Element:

@@ -8,6 +8,7 @@ from typing import Any
 import jinja2
 from markupsafe import Markup
 
+from chaosblink.recording.files import PAGE
 from chaosblink.report import conditions, served
 from chaosblink.report.diagnosis.broken import alike, reasons
 from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, amount, anchor, unbroken
@@ -20,7 +21,7 @@ STYLES = "report.css"
 
 def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:
     """Write a self-contained index.html, and the same styles beside it; return the page."""
-    page = run / "index.html"
+    page = run / PAGE
     text = rendered(template, **values).encode(errors="replace").decode()  # a file's name need not be UTF-8
     text_files.write_text(page, text)
     text_files.write_text(run / STYLES, _styles())

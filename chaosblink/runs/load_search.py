@@ -18,6 +18,7 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
+from chaosblink.recording.files import PAGE
 from chaosblink.report import highest_load
 from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, rates, run_folder, trial
@@ -79,7 +80,7 @@ def search(
         result = replace(result, finished=True)
     finally:
         click.echo(f"\n{' '.join(result.sentences())}\nreport: {highest_load.write(folder, result)}")
-        run_folder.leave_verdict("PASSED" if result.succeeded else "FAILED", folder / "index.html")
+        run_folder.leave_verdict("PASSED" if result.succeeded else "FAILED", folder / PAGE)
     return 0 if result.succeeded else 1
 
 

@@ -34,7 +34,7 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import render
 from chaosblink.recording import circumstances, own_tests, round_facts
-from chaosblink.recording.files import TIMELINE
+from chaosblink.recording.files import PAGE, TIMELINE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.run_facts import ASKED_FOR
 from chaosblink.recording.verdicts import Verdict
@@ -140,7 +140,7 @@ def _once(
     finally:
         terminal.close()
         if run_folder.begun(folder):
-            (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
+            (folder / PAGE).unlink(missing_ok=True)  # of a `chaosblink report` during the run
             with_room(folder, partial(run_folder.conclude, folder, earlier))
     return decide(folder).code
 

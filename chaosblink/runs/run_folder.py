@@ -23,7 +23,7 @@ from chaosblink import __version__
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording import run_facts
-from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS
+from chaosblink.recording.files import ADDED, CACHE_USE, FORM_LOGINS, PAGE
 from chaosblink.recording.run_facts import RunFacts
 from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
@@ -153,7 +153,7 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
 
     if context := click.get_current_context(silent=True):
         context.meta.setdefault(FIRST_RUN, folder)
-    page = folder / "index.html"
+    page = folder / PAGE
     if is_new := not page.exists():
         evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")  # rounds do their own
         page = publish(folder, earlier)

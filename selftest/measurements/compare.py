@@ -20,6 +20,7 @@ from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.observer.machine import busy_s
+from chaosblink.recording.files import HIGHEST_LOAD
 from chaosblink.recording.recorded_run import check_folder, read_run
 from chaosblink.report import highest_load
 from chaosblink.system.locations import ROOT
@@ -43,7 +44,7 @@ LAG, FAILED, CPU, ROUND, SURVIVES, KIND = FIGURES = (
 
 def figures(folder: Path) -> dict[str, str]:
     """Return the figures that a local run, a run on kind or a search for the highest load provides."""
-    if (file := folder / highest_load.FILE).exists():
+    if (file := folder / HIGHEST_LOAD).exists():
         search = msgspec.json.decode(file.read_bytes(), type=highest_load.Search)
         cut = "" if search.finished else " (cut short)"
         return {SURVIVES: f"{search.highest:g} of {search.capacity:.0f} requests a second{cut}"}

@@ -18,6 +18,7 @@ import redis
 from chaosblink.clients.stores.store import Concern, Obstacle
 from chaosblink.history import Operation
 from chaosblink.products.redis.description import ALLOW_COMMANDS_FIX
+from chaosblink.recording.files import EVICTIONS
 
 Fields = dict[str, Any]
 """The fields of INFO, or of a Sentinel's entry for a master."""
@@ -100,10 +101,6 @@ def no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> 
         if must_answer:
             raise
     return ""
-
-
-EVICTIONS = "evictions.jsonl"
-"""Samples of the servers' counters in a round's folder, because a killed master takes its counter with it."""
 
 
 def sample(folder: Path, info: Fields) -> None:

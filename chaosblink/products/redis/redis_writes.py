@@ -15,6 +15,7 @@ from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, is_plain
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.files import WORKLOAD
 
 
 def redis_writes(recorded: Round) -> dict[str, Tally]:
@@ -48,7 +49,7 @@ def _longest_wait_ms(recorded: Round) -> float | None:
 def only_confirmed_count(recorded: Round) -> bool:
     """Return whether only confirmed writes must survive, according to the clients' settings."""
     try:
-        spec = json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))
+        spec = json.loads((recorded.folder / WORKLOAD).read_text(encoding="utf-8"))
         return bool(spec["confirmed"] if "confirmed" in spec else spec["redis"]["wait"])
     except (OSError, ValueError, LookupError, TypeError):
         return any(map(is_plain, recorded.patient))

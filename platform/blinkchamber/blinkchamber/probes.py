@@ -19,7 +19,7 @@ from chaosblink.clients.spec import read_spec
 from chaosblink.history import write_lines
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import open_target
-from chaosblink.recording.files import RESTORED
+from chaosblink.recording.files import RESTORED, WORKLOAD
 from chaosblink.waiting import until
 
 __all__ = ["alert_comes", "alert_ends", "backed_up", "on_a_worker", "restored"]
@@ -73,7 +73,7 @@ def restored() -> dict[str, float]:
                 seconds[store] = servers.enter_context(backups.restored(store))
                 mark("restored", {"store": store, "seconds": seconds[store]})
             if folder:
-                spec = read_spec(Path(folder) / "workload.json")
+                spec = read_spec(Path(folder) / WORKLOAD)
                 reads = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
                 write_lines(Path(folder) / RESTORED, reads)
     return seconds

@@ -22,7 +22,7 @@ from chaosblink.clients.workload import LOGIN_DEADLINE
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.recording.files import HISTORY
+from chaosblink.recording.files import HISTORY, WORKLOAD
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
@@ -75,7 +75,7 @@ def soak_clients(
     kills = list(chosen.kills)
     random.Random(seed).shuffle(kills)
     spec = workload.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
-    command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "workload.json"))]
+    command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / WORKLOAD))]
     with target.hold(), ChildProcess("clients", command, folder / "clients.log") as clients:
 
         def sent() -> int:

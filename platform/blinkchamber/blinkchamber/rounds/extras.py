@@ -17,7 +17,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
 from chaosblink.history import EDGE_REDIS, write_lines
 from chaosblink.instances import Services
-from chaosblink.recording.files import METRICS
+from chaosblink.recording.files import EVENT_READS, METRICS
 from chaosblink.system.child_process import ChildProcess
 from chaosblink.waiting import until
 
@@ -112,6 +112,6 @@ class PlatformExtras(Extras):
         folder = Path(writers.folder)
         write_lines(folder / METRICS, monitored(self.target, experiment, since))
         if component == "eventrelay":
-            write_lines(folder / "event_reads.jsonl", event_reads(self.target, writers, since))
+            write_lines(folder / EVENT_READS, event_reads(self.target, writers, since))
         for instance in writers.instances:
             (folder / "logs" / f"{instance.name}.log").touch()

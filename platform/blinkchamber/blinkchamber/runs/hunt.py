@@ -27,6 +27,7 @@ from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.outputs import publish
+from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.runs import run_folder
@@ -199,5 +200,5 @@ def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[
     for outcome in with_finds:
         yield f"\n{outcome.attempt}"
         yield from (f"  {each.verdict}: {each.promise}: {each.why}" for each in outcome.finds)
-        yield f"  report: {outcome.folder / 'index.html'}"
+        yield f"  report: {outcome.folder / PAGE}"
         yield f"  replay: {outcome.finds[0].reproduce}"
