@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime
+from functools import cached_property
 from pathlib import Path
 
 from chaosblink.judgement import promises, reruns
@@ -63,7 +64,7 @@ class Grounds:
     """Each `experiment/promise` that the second run of `--confirm` kept."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Outcome:
     """How a run ended. Verdicts are named by their `key`, and `code` is 0 exactly if none is `failing`."""
 
@@ -90,7 +91,7 @@ class Outcome:
         """The verdicts on promises and tests that fail the run."""
         return self._with(*FAILING)
 
-    @property
+    @cached_property
     def failing(self) -> list[str]:
         """The keys of those, and of the failures of the run itself."""
         return [each.key for each in (*self.failing_promises, *self._of_the_run())]
@@ -100,7 +101,7 @@ class Outcome:
         """The failures that the list of known failures covers."""
         return self.grounds.known.covered
 
-    @property
+    @cached_property
     def let_pass(self) -> dict[str, Consequence]:
         """The promises that were not kept but do not fail the run, each with its excuse."""
         excused = {each.key: excuse for excuse in EXCUSES for each in self._with(excuse)}
