@@ -14,7 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.publish.night import evidence_of
-from chaosblink.recording.files import RUN, SUMMARY
+from chaosblink.recording.files import HIGHEST_LOAD, RUN, SUMMARY
 from chaosblink.recording.verdicts import FAIL, SUITES, Verdict
 from chaosblink.report import comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
@@ -227,7 +227,7 @@ def _is_timed(night: Night, part: Experiments) -> bool:
 
 
 def _search(night: Night, part: Part) -> highest_load.Search | None:
-    file = next((night.folder / part.name).glob(f"step-*/*/{highest_load.FILE}"), None)
+    file = next((night.folder / part.name).glob(f"step-*/*/{HIGHEST_LOAD}"), None)
     return highest_load.read(file.parent) if file else None
 
 
