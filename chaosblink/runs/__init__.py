@@ -1,0 +1,1 @@
+"""Executes runs: takes each planned round through its fault, and records it."""
