@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from .testing import Chaos
+    from .testing.chaos import Calls, Chaos
 
 UNDER_WAY = "chaosblink_session"
 """The attribute of pytest's configuration with the `chaosblink run` after whose rounds the tests run."""
 SHARED = pytest.StashKey[Path]()
 """The folder that a session shares with its xdist workers and its runs. It exists only once it is needed."""
-_CHAOS = pytest.StashKey["Chaos"]()
+_CALLS = pytest.StashKey["Calls"]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -56,10 +56,10 @@ def pytest_configure_node(node: Any) -> None:
 @pytest.fixture(scope="session")
 def chaos(pytestconfig: pytest.Config) -> Chaos:
     """Inject faults under load: `chaos.run(EXPERIMENT)`, or `with chaos.during(EXPERIMENT) as fault`."""
-    from .testing import Chaos
+    from .testing.chaos import Calls, Chaos
 
-    fixture = Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None))
-    return pytestconfig.stash.setdefault(_CHAOS, fixture)
+    calls = pytestconfig.stash.setdefault(_CALLS, Calls())
+    return Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None), calls=calls)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -76,8 +76,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
     if hasattr(item.config, UNDER_WAY):
         vars(report)["chaos_experiment"] = str(getattr(getattr(item, "cls", None), "experiment", ""))
-    if _CHAOS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
-        item.config.stash[_CHAOS].annotate(item, report)
+    if _CALLS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
+        item.config.stash[_CALLS].annotate(item, report)
 
 
 class _Reporter:

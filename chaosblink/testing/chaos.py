@@ -95,13 +95,25 @@ class AsyncFault(_Fault):
         await steps.run_async(self._await_service())
 
 
-class _Calls:
-    """What the fixture shares with those that `chaos.on` returns."""
+class Calls:
+    """The faults of the current test. The fixture shares them with the plugin, and with what `chaos.on` returns."""
 
     def __init__(self) -> None:
         self.busy = threading.Lock()
         self.results: list[Result] = []
         """The results that the current test has made."""
+
+    def annotate(self, item: pytest.Item, report: pytest.TestReport) -> None:
+        """Add the results that a test has made, or got as fixtures, to its report."""
+        given = [each for each in (getattr(item, "funcargs", None) or {}).values() if isinstance(each, Result)]
+        results = list(dict.fromkeys([*self.results, *given]))
+        about = {name for each in results for name in each.experiments}
+        vars(report)["chaos_experiment"] = about.pop() if len(about) == 1 else ""
+        vars(report)["chaos_folders"] = [str(each.report.parent) for each in results]
+        if report.failed:
+            report.sections += [("chaosblink", str(each)) for each in results]
+        if report.when == "teardown":
+            self.results.clear()
 
 
 class Chaos:
@@ -114,10 +126,10 @@ class Chaos:
         under_way: Any = None,
         *,
         platform: Path | None = None,
-        calls: _Calls | None = None,
+        calls: Calls | None = None,
     ) -> None:
         self._config, self._shared, self._under_way = config, shared, under_way
-        self._platform, self._calls = platform, calls or _Calls()
+        self._platform, self._calls = platform, calls or Calls()
 
     def on(self, platform: str | os.PathLike[str]) -> Chaos:
         """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
@@ -251,15 +263,3 @@ class Chaos:
         if terminal and self._config.option.verbose > 0 and not line.startswith("report: "):
             with capture.global_and_fixture_disabled() if capture else nullcontext():
                 terminal.write_line(f"  {line}")
-
-    def annotate(self, item: pytest.Item, report: pytest.TestReport) -> None:
-        """Add the results that a test has made, or got as fixtures, to its report."""
-        given = [each for each in (getattr(item, "funcargs", None) or {}).values() if isinstance(each, Result)]
-        results = list(dict.fromkeys([*self._calls.results, *given]))
-        about = {name for each in results for name in each.experiments}
-        vars(report)["chaos_experiment"] = about.pop() if len(about) == 1 else ""
-        vars(report)["chaos_folders"] = [str(each.report.parent) for each in results]
-        if report.failed:
-            report.sections += [("chaosblink", str(each)) for each in results]
-        if report.when == "teardown":
-            self._calls.results.clear()
