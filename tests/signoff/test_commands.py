@@ -216,7 +216,7 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     monkeypatch.setattr("blinkchamber.runs.run.running_platform", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr(
         "chaosblink.runs.run.opened",
-        lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, _usual_rounds=list)),
+        lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, usual_rounds=list)),
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
