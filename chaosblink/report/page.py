@@ -44,6 +44,7 @@ def rendered(template: str | Path, **values: Any) -> str:
 
 
 def _styles() -> str:
-    """Return the styles and, because a tag's `style` counts as inline, a class for each place on a scale."""
+    """Return all styles and, because a tag's `style` counts as inline, a class for each place on a scale."""
     places = "".join(f".at-{percent} {{ left: {percent}%; }}\n" for percent in range(101))
-    return (TEMPLATES / STYLES).read_text(encoding="utf-8") + places
+    files = sorted(TEMPLATES.glob("*.css"), key=lambda file: (file.name != STYLES, file.name))
+    return "".join(file.read_text(encoding="utf-8") for file in files) + places
