@@ -25,6 +25,7 @@ from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_targe
 from chaosblink.pytest_plugin import SHARED, UNDER_WAY
 from chaosblink.system import scalars
 from chaosblink.waiting import Timeout
+from suites.sentences import sentence_of
 
 if TYPE_CHECKING:
     from blinkchamber.conformance.soak_clients import Sent
@@ -39,6 +40,7 @@ _NEXT_HOLDER = pytest.StashKey[pytest.Item]()
 """A disturbing test hands its exclusive lock to the next one; these keys hold that lock and that test."""
 CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
 """Options of a chaos run that a suite knows as well."""
+SUITES = Path(__file__).parent
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -77,10 +79,18 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: runs in `make test-long`, to keep `make test` short")
     config.addinivalue_line("markers", "kind: creates a kind cluster of its own; runs only with -m kind")
     config.addinivalue_line("markers", "only_on(kind, why): what is tested exists on this kind of target alone")
+    config.addinivalue_line("markers", "confirms_defect(finding): passes if this defect of docs/findings.md shows")
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Give all disturbing tests to one worker, so that the others can meanwhile run tests that need no platform."""
+    """Attach what a verdict says about its test, and give all disturbing tests to one worker.
+
+    The other workers can meanwhile run tests that need no platform.
+    """
+    if isinstance(item, pytest.Function) and item.path.is_relative_to(SUITES):
+        item.user_properties.append(("sentence", sentence_of(item)))
+    if defect := item.get_closest_marker("confirms_defect"):
+        item.user_properties.append(("confirms_defect", defect.args[0]))
     if _disturbs(item):
         item.add_marker(pytest.mark.xdist_group("disturbs"))
 
@@ -207,6 +217,8 @@ def target(request: pytest.FixtureRequest, shared_platform: Target) -> Target:
     if why := _why_not_here(request.node, shared_platform):
         from blinkchamber.conformance.exposure import does_not_apply
 
+        if "backup" in request.fixturenames and not shared_platform.settings["backup"]["enabled"]:
+            request.node.user_properties.append(("switched_off", "backup.enabled"))
         does_not_apply(why)
     return shared_platform
 

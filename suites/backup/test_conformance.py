@@ -19,6 +19,7 @@ def backup(target: Target) -> Backup:
 
 
 def test_no_commit_waits_for_the_backups_standby(target: Target, backup: Backup) -> None:
+    """No PostgreSQL commit waits for the backup's standby."""
     with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
         sync_states = dict(asked.execute("SELECT application_name, sync_state FROM pg_stat_replication").fetchall())
     assert {sync_states.get(each.name) for each in backup.instances()} == {"async"}
@@ -26,6 +27,7 @@ def test_no_commit_waits_for_the_backups_standby(target: Target, backup: Backup)
 
 @pytest.mark.only_on("local", "in a cluster the drill runs in the backup's pod")
 def test_every_store_comes_back_as_it_was_when_it_was_backed_up(target: Target, backup: Backup) -> None:
+    """Every store is restored as it was at the time of its backup."""
     assert backup.instances()
     drills = list(restore_drill(target))
     assert {drill.store: (drill.missing, drill.later) for drill in drills} == dict.fromkeys(PORTS, (0, 0))
@@ -34,6 +36,7 @@ def test_every_store_comes_back_as_it_was_when_it_was_backed_up(target: Target, 
 
 @pytest.mark.only_on("local", "its files are on another machine")
 def test_the_repository_is_nobody_elses_and_encrypted(target: Target, backup: Backup) -> None:
+    """Backups are encrypted, and only their owner can read the files."""
     (place,) = backup.instances()
     data = target.state / "instances" / place.name / "data"
     repository, copies = data / "repository", list((data / "copies").iterdir())

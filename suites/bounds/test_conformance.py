@@ -30,6 +30,7 @@ def promised_ms(component: str, kind: str) -> float:
 def test_the_live_configuration_keeps_the_promise_of(
     target: Target, component: str, record_property: Callable[[str, object], None]
 ) -> None:
+    """The current settings allow no longer outage than promised."""
     live, promised = components.of(target, component).bound(), promised_ms(component, target.kind)
     for name, value in {"component": component, "measured": round(live.ms, 1), "bound": promised, "unit": "ms"}.items():
         record_property(name, value)
@@ -38,6 +39,7 @@ def test_the_live_configuration_keeps_the_promise_of(
 
 
 def test_every_component_has_a_formula_or_says_whose_it_belongs_to(target: Target) -> None:
+    """The longest outage can be computed for every component that has a formula for it."""
     for name in ALL:
         if not target.instances(name):
             continue

@@ -39,6 +39,7 @@ one_scanner = pytest.mark.xdist_group("scanner")
 def server(request: pytest.FixtureRequest, target: Target) -> Instance:
     """Return an instance of a component that uses TLS here."""
     if request.param in OPTIONAL and not os.environ.get(TRUSTED_CA):
+        request.node.user_properties.append(("switched_off", "tls.everywhere"))
         does_not_apply(f"{request.param} does not use TLS here: tls.everywhere is off")
     if not (found := target.instances(request.param)):
         does_not_apply(f"{request.param} is not deployed")
@@ -57,6 +58,7 @@ def spoken_to(server: Instance, context: ssl.SSLContext, name: str) -> Iterator[
 
 
 def test_its_certificate_is_the_platforms_and_far_from_its_end(target: Target, server: Instance) -> None:
+    """The certificate is signed by the platform's CA, and is far from expiry."""
     with spoken_to(server, trust(target.ca_file), NAMES.get(server.component, server.component)) as secured:
         shown = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
     begins, ends = shown.not_valid_before_utc, shown.not_valid_after_utc
@@ -64,6 +66,7 @@ def test_its_certificate_is_the_platforms_and_far_from_its_end(target: Target, s
 
 
 def test_who_expects_another_server_refuses_it(target: Target, server: Instance) -> None:
+    """A client that expects another host name rejects the certificate."""
     with (
         pytest.raises(ssl.SSLCertVerificationError, match="mismatch"),
         spoken_to(server, trust(target.ca_file), "other.blinkchamber.test"),
@@ -72,6 +75,7 @@ def test_who_expects_another_server_refuses_it(target: Target, server: Instance)
 
 
 def test_who_trusts_another_ca_refuses_it(server: Instance, tmp_path: Path) -> None:
+    """A client that trusts only another CA rejects the certificate."""
     (tmp_path / "ca.crt").write_bytes(Authority("foreign").certificate())
     with (
         pytest.raises(ssl.SSLCertVerificationError, match=r"local issuer|self-signed"),
@@ -99,6 +103,7 @@ def scanned(scheme: str, address: str, port: int) -> set[str]:
 
 @one_scanner
 def test_the_scanner_notices_a_weak_cipher() -> None:
+    """Our TLS scanner detects a cipher that we weakened on purpose."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     try:
@@ -122,4 +127,5 @@ def test_the_scanner_notices_a_weak_cipher() -> None:
 
 @one_scanner
 def test_a_scanner_finds_no_old_protocol_and_no_weak_cipher(server: Instance) -> None:
+    """A TLS scan finds no old protocol and no weak cipher."""
     assert scanned(SCHEMES.get(server.component, "tls"), server.address, server.port) == set()

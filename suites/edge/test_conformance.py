@@ -65,19 +65,21 @@ def checked(instance: Instance, backend: str) -> dict[str, dict[str, str]]:
 
 @pytest.mark.parametrize("name", [HOST, VAULT_HOST])
 def test_the_certificate_is_of_the_platforms_ca_and_names(target: Target, name: str) -> None:
+    """The edge has a certificate from the platform's CA for {name}."""
     for instance in edges(target):
         names = [value for kind, value in certificate(target, instance, name)["subjectAltName"] if kind == "DNS"]
         assert name in names, instance.name
 
 
 def test_the_certificate_holds_for_no_other_name(target: Target) -> None:
+    """The edge's certificate is not valid for an unrelated host name."""
     for instance in edges(target):
         with pytest.raises(ssl.SSLCertVerificationError):
             certificate(target, instance, "elsewhere.blinkchamber.test")
 
 
 def test_the_certificate_is_not_of_a_ca_everybody_trusts(target: Target) -> None:
-    """A client without the platform's CA must fail, which shows that certificates are verified."""
+    """A client without the platform's CA rejects the edge's certificate."""
     for instance in edges(target):
         with pytest.raises(ssl.SSLCertVerificationError):
             certificate(target, instance, HOST, trusted=False)
@@ -85,18 +87,21 @@ def test_the_certificate_is_not_of_a_ca_everybody_trusts(target: Target) -> None
 
 @pytest.mark.parametrize("old", [ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1], ids=["TLSv1.0", "TLSv1.1"])
 def test_old_tls_is_refused(target: Target, old: ssl.TLSVersion) -> None:
+    """The edge refuses old versions of TLS."""
     assert can_speak(old), f"this client does not support {old.name}, so its failure would prove nothing"
     for instance in edges(target):
         assert version(instance.address, instance.port, old, HOST) == "", instance.name
 
 
 def test_tls_1_2_and_1_3_are_spoken(target: Target) -> None:
+    """The edge accepts TLS 1.2 and 1.3."""
     for instance in edges(target):
         for current in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
             assert version(instance.address, instance.port, current, HOST) != "", f"{instance.name}, {current.name}"
 
 
 def test_plain_http_gets_no_page(target: Target) -> None:
+    """The edge serves no page over plain HTTP."""
     for instance in edges(target):
         try:
             with https.plain(instance.address, instance.port) as asked:
@@ -107,6 +112,7 @@ def test_plain_http_gets_no_page(target: Target) -> None:
 
 
 def test_identitys_host_leads_to_identity(target: Target) -> None:
+    """The edge routes the identity host name to the identity service."""
     for instance in edges(target):
         with https.client(target, instance.address, instance.port, host=HOST) as client:
             found = client.get("/.well-known/openid-configuration").raise_for_status().json()
@@ -114,6 +120,7 @@ def test_identitys_host_leads_to_identity(target: Target) -> None:
 
 
 def test_vaults_host_leads_to_the_active_vault(target: Target) -> None:
+    """The edge routes Vault's host name to the active Vault server."""
     for instance in edges(target):
         with https.client(target, instance.address, instance.port, host=VAULT_HOST) as client:
             for _ in range(6):
@@ -122,6 +129,7 @@ def test_vaults_host_leads_to_the_active_vault(target: Target) -> None:
 
 
 def test_vaults_pages_are_not_on_identitys_host(target: Target) -> None:
+    """Vault's API cannot be reached under the identity host name."""
     for instance in edges(target):
         with https.client(target, instance.address, instance.port, host=HOST) as client:
             answer = client.get("/v1/sys/health")
@@ -130,6 +138,7 @@ def test_vaults_pages_are_not_on_identitys_host(target: Target) -> None:
 
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_every_server_is_health_checked_and_none_is_missing(target: Target, backend: str) -> None:
+    """The edge knows every server and checks its health."""
     for instance in edges(target):
         servers = checked(instance, backend)
         if (target.kind, backend) == ("kubernetes", "identity"):  # found by a name with several addresses
@@ -144,7 +153,10 @@ def test_every_server_is_health_checked_and_none_is_missing(target: Target, back
 
 @pytest.mark.parametrize(("backend", "up"), [("identity", "all"), ("vault", "one"), ("pgpool", "all")])
 def test_health_checks_let_traffic_to(target: Target, backend: str, up: str) -> None:
-    """All nodes of identity and PgPool, and only the active Vault server."""
+    """The edge sends traffic to the servers that should get it ({backend}).
+
+    All nodes of identity and PgPool, and only the active Vault server.
+    """
     for instance in edges(target):
         states = {name: line["status"] for name, line in checked(instance, backend).items()}
         serving = [name for name, state in states.items() if state.startswith("UP")]
@@ -152,6 +164,7 @@ def test_health_checks_let_traffic_to(target: Target, backend: str, up: str) -> 
 
 
 def test_redis_master_is_the_server_the_sentinels_call_master(target: Target) -> None:
+    """The edge routes Redis clients to the master that the Sentinels name."""
     sentinel = Sentinel(target)
     named = {
         name_at(target.instances("redis"), sentinel.masters(instance)["set-1"]["ip"])
@@ -165,14 +178,20 @@ def test_redis_master_is_the_server_the_sentinels_call_master(target: Target) ->
 
 
 def test_clients_can_wait_at_the_edge_for_every_pgpool(target: Target) -> None:
-    """While both PgPools restart, the edge retries their unchecked entries instead of refusing its clients."""
+    """The edge is set to hold database clients while the PgPools restart.
+
+    While both PgPools restart, the edge retries their unchecked entries instead of refusing its clients.
+    """
     wanted = {f"{each.name}-again" for each in target.instances("pgpool")}
     for instance in edges(target):
         assert wanted <= {line["svname"] for line in statistics(instance) if line["status"] == "no check"}
 
 
 def test_the_way_to_postgresql_uses_every_pgpool(target: Target) -> None:
-    """Simultaneous connections do not all go to one PgPool, once the one with fewer sessions has caught up."""
+    """The edge spreads database connections over all PgPools.
+
+    Simultaneous connections do not all go to one PgPool, once the one with fewer sessions has caught up.
+    """
     servers = {i.name for i in target.instances("pgpool")}
     for instance in edges(target):
         lines = checked(instance, "pgpool")

@@ -110,12 +110,14 @@ one_story = pytest.mark.xdist_group("event-story")
 
 
 def test_one_relay_is_active_and_every_other_stands_by(target: Target) -> None:
+    """One event relay is active, and the others stand by."""
     roles = relays(target)
     assert len(roles) >= 2, roles
     assert Counter(roles.values()) == {"active": 1, "standby": len(roles) - 1}, roles
 
 
 def test_the_active_relay_is_the_one_that_has_the_lease_in_redis(target: Target) -> None:
+    """The active event relay holds the lease in Redis."""
     with queues(target) as lists:
         holder, remaining_ms = lists.client.get(LEASE), lists.client.pttl(LEASE)
     name, _, life = str(holder).partition("@")
@@ -125,6 +127,7 @@ def test_the_active_relay_is_the_one_that_has_the_lease_in_redis(target: Target)
 
 
 def test_a_consumer_works_and_has_every_list(target: Target) -> None:
+    """Every event queue has a running consumer."""
     names = {instance.name for instance in consumers(target)}
     with queues(target) as lists:
         having = {queue: lists.client.get(consumer_key(queue)) for queue in QUEUES}
@@ -132,6 +135,7 @@ def test_a_consumer_works_and_has_every_list(target: Target) -> None:
 
 
 def test_every_instance_is_healthy_and_in_no_trouble(target: Target) -> None:
+    """Every event relay and consumer reports that it is healthy."""
     for instance, _ in asked(target).values():
         reported = json.loads(page(target, instance, "/status"))
         assert (reported["healthy"], reported["trouble"]) == (True, ""), f"{instance.name}: {reported}"
@@ -139,12 +143,14 @@ def test_every_instance_is_healthy_and_in_no_trouble(target: Target) -> None:
 
 
 def test_batches_are_of_100_events_or_1_s_by_what_every_instance_has_in_force(target: Target) -> None:
+    """Events are sent in batches of 100, or after 1 s."""
     for instance, _ in asked(target).values():
         settings = json.loads(page(target, instance, "/status"))["settings"]
         assert (settings["batch_size"], settings["batch_ms"]) == (BATCH_SIZE, BATCH_MS), instance.name
 
 
 def test_the_queues_are_in_database_1_of_set_1_and_nowhere_else(target: Target) -> None:
+    """The event queues are only in database 1 of the first Redis set."""
     found: dict[tuple[int, int], set[str]] = {}
     for number_of_set, masters in Redis(target).masters().items():
         assert len(masters) == 1, f"set {number_of_set}"
@@ -160,13 +166,17 @@ def test_the_queues_are_in_database_1_of_set_1_and_nowhere_else(target: Target) 
 
 
 def test_database_1_of_set_1_holds_nothing_but_events(target: Target) -> None:
-    """The cache uses another database; keys that other tests leave for a minute have their name."""
+    """The Redis database of the event queues holds nothing else.
+
+    The cache uses another database; keys that other tests leave for a minute have their name.
+    """
     with queues(target) as lists:
         keys = {str(key) for key in lists.client.scan_iter("*", count=1000)}
     assert {key for key in keys if not key.startswith(("zitadel:events", "conformance:"))} == set()
 
 
 def test_no_element_was_put_aside_as_unreadable(target: Target) -> None:
+    """No batch of events was set aside as unreadable."""
     with queues(target) as lists:
         assert lists.put_aside() == dict.fromkeys(QUEUES, 0)
 
@@ -174,6 +184,7 @@ def test_no_element_was_put_aside_as_unreadable(target: Target) -> None:
 @one_story
 @pytest.mark.parametrize("kind", TOLD)
 def test_an_event_made_through_the_api_arrives_once_in_the_queue_of_its_class(history: story.Story, kind: str) -> None:
+    """An event arrives once, in the queue for its priority."""
     queue, name = TOLD[kind]
     written = [event.id for event in history.written if event.type == kind]
     assert written, f"the user's actions wrote no event {kind}"
@@ -184,7 +195,10 @@ def test_an_event_made_through_the_api_arrives_once_in_the_queue_of_its_class(hi
 
 @one_story
 def test_every_event_of_a_login_arrives_once_and_in_its_order(history: story.Story) -> None:
-    """At least ten events of several transactions; each list must have the store's order."""
+    """All events of a login arrive once and in order.
+
+    At least ten events of several transactions; each list must have the store's order.
+    """
     assert len(history.written) >= 10, history.written
     sent_to = {row.id: row.queue for row in history.delivered}
     expected = {queue: [e.id for e in history.written if sent_to.get(e.id) == queue] for queue in QUEUES}
@@ -194,7 +208,10 @@ def test_every_event_of_a_login_arrives_once_and_in_its_order(history: story.Sto
 
 @one_story
 def test_no_event_had_to_be_removed_as_a_duplicate(history: story.Story) -> None:
-    """Without a fault nothing is sent twice: the inbox has each id exactly once."""
+    """Without a fault, no event is sent twice.
+
+    Without a fault nothing is sent twice: the inbox has each id exactly once.
+    """
     assert history.delivered
     assert {row.id: row.arrivals for row in history.delivered if row.arrivals != 1} == {}
 
@@ -203,6 +220,7 @@ def test_no_event_had_to_be_removed_as_a_duplicate(history: story.Story) -> None
 def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_the_low_queue(
     history: story.Story,
 ) -> None:
+    """Login events get their documented names, and all other events go to the low-priority queue."""
     types = {event.id: event.type for event in history.written}
     owners = Counter(row.name for row in history.delivered if row.name in OWNERS)
     assert owners == {"user.created": 1, "auth.login": 1, "auth.failed": 1, "auth.logout": 1}
@@ -213,7 +231,10 @@ def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_th
 
 @pytest.mark.disturbs  # the load of other tests would be part of the time
 def test_events_arrive_within_the_bound(target: Target, record_property: Callable[[str, object], None]) -> None:
-    """Measured by the database's clock, from the event's write to the consumer's commit."""
+    """Events arrive within the time that the settings allow.
+
+    Measured by the database's clock, from the event's write to the consumer's commit.
+    """
     with watched_machine() as machine:
         history = story.lived(target)
     assert {event.id for event in history.written} == {row.id for row in history.delivered}, "some never arrived"
@@ -229,6 +250,7 @@ def test_events_arrive_within_the_bound(target: Target, record_property: Callabl
 
 @one_story
 def test_the_cursor_has_reached_the_last_event_that_was_delivered(target: Target, history: story.Story) -> None:
+    """The event relay's saved position covers every delivered event."""
     with queues(target) as lists, story.database(target, "zitadel") as store:
         timeline, position, _ = str(lists.client.get(CURSOR)).split("/")
         row = store.execute(TIMELINE).fetchone()
@@ -239,6 +261,7 @@ def test_the_cursor_has_reached_the_last_event_that_was_delivered(target: Target
 
 
 def test_who_is_active_is_told_in_the_metrics(target: Target) -> None:
+    """The metrics show which event relay is active."""
     roles = relays(target)
     gauges = {name: number(target, asked(target)[name][0], "eventrelay_active") for name in roles}
     assert gauges == {name: float(role == "active") for name, role in roles.items()}
@@ -248,7 +271,10 @@ def test_who_is_active_is_told_in_the_metrics(target: Target) -> None:
 
 @pytest.mark.disturbs
 def test_the_depth_and_the_events_told_are_those_of_the_lists(target: Target) -> None:
-    """Count the paused lists in Redis; the active relay and the consumer must report the same numbers."""
+    """The metrics report the true numbers of waiting, sent and delivered events.
+
+    Count the paused lists in Redis; the active relay and the consumer must report the same numbers.
+    """
     relay, takers = active(target), consumers(target)
 
     def sent() -> dict[str, float]:
@@ -282,7 +308,10 @@ def test_the_depth_and_the_events_told_are_those_of_the_lists(target: Target) ->
 
 @pytest.mark.disturbs
 def test_what_waits_is_delivered_by_priority(target: Target) -> None:
-    """An event of each class waits, the low one written first; high must be emptied first, then normal, then low."""
+    """Waiting events are delivered in order of priority.
+
+    An event of each class waits, the low one written first; high must be emptied first, then normal, then low.
+    """
     with story.database(target, "chaos") as consumer:
         with held(target) as lists:
             with story.api(target) as client:
@@ -296,7 +325,10 @@ def test_what_waits_is_delivered_by_priority(target: Target) -> None:
 
 @pytest.mark.disturbs
 def test_an_element_is_one_compressed_batch(target: Target) -> None:
-    """End twelve sessions in quick succession: their events must share elements, which must be compressed."""
+    """Events are queued in compressed batches.
+
+    End twelve sessions in quick succession: their events must share elements, which must be compressed.
+    """
     with held(target) as lists, story.api(target) as client, story.added(target, client) as (person, _):
         began = time.monotonic()
         sessions = [story.opened(client, person.login_name) for _ in range(12)]
@@ -324,6 +356,7 @@ def _ended(batches: list[list[dict[str, object]]]) -> set[object]:
 
 @pytest.mark.disturbs
 def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwards(target: Target) -> None:
+    """The lag metric rises while an event waits, and returns to zero afterwards."""
     relay, bound = active(target), Eventrelay(target).bound()
 
     def lag() -> float:
@@ -344,7 +377,10 @@ def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwar
 
 @pytest.mark.disturbs
 def test_events_wait_behind_an_open_transaction_and_go_when_it_ends(target: Target) -> None:
-    """An open transaction may commit an event below visible ones, which a reader that went past it would miss."""
+    """Events are held back while an older transaction is open, and are sent when it ends.
+
+    An open transaction may commit an event below visible ones, which a reader that went past it would miss.
+    """
     relay = active(target)
     settings = Eventrelay(target).status(relay)["settings"]
     due_s = (settings["batch_ms"] + 2 * settings["poll_ms"]) / 1000 + 0.5
@@ -366,7 +402,10 @@ def test_events_wait_behind_an_open_transaction_and_go_when_it_ends(target: Targ
 
 @pytest.mark.xdist_group("look-eventrelay")
 def test_every_program_reads_its_passwords_from_files_and_was_handed_no_other(target: Target) -> None:
-    """The suite `secrets` checks for all components that no password is in an environment, an argument or a log."""
+    """Event relays and consumers read their passwords from files, and get no others.
+
+    The suite `secrets` checks for all components that no password is in an environment, an argument or a log.
+    """
     for name, (instance, _) in asked(target).items():
         expected = PASSWORDS[CONSUMER if is_consumer(name) else "relay"]
         seen = inspect(target, instance)

@@ -82,6 +82,7 @@ def _pings(place: str, port: int) -> bool:
 
 
 def test_9_three_masters_are_three_sets_with_a_third_of_the_data_each(target: Target) -> None:
+    """The Redis masters form separate sets, each with its own part of the data."""
     sets = Redis(target).sets()
     for instance in deployed(target, "sentinel"):
         assert len(Sentinel(target).masters(instance)) == len(sets) >= 3, instance.name
@@ -96,20 +97,28 @@ def test_9_three_masters_are_three_sets_with_a_third_of_the_data_each(target: Ta
     assert [number for number, value in held.items() if value] == [sets[0]]
 
 
+@pytest.mark.confirms_defect(9)
 def test_9_a_master_without_replica_cannot_fail_over(lonely_master: tuple[str, str]) -> None:
-    """With `master.replicaCount=5` and three replicas, this is the state of the fourth and fifth set."""
+    """Known defect of the design: a Redis master that was added without a replica cannot fail over.
+
+    With `master.replicaCount=5` and three replicas, this is the state of the fourth and fifth set.
+    """
     _, sentinel = lonely_master
     with connection(sentinel, 26379, password=None) as asked, pytest.raises(ResponseError, match="NOGOODSLAVE"):
         asked.execute_command("SENTINEL", "FAILOVER", "set-4")
 
 
 def test_9_every_set_of_the_platform_has_a_replica_to_promote(target: Target) -> None:
+    """Every Redis set has a replica that can be promoted."""
     redis = Redis(target)
     assert {number: len(redis.members(number)) for number in redis.sets() if len(redis.members(number)) < 2} == {}
 
 
 def test_10_one_address_follows_the_master(target: Target) -> None:
-    """ZITADEL's cache uses one address and no Sentinel, so the platform's address must lead to the current master."""
+    """The address of ZITADEL's cache leads to the current Redis master.
+
+    ZITADEL's cache uses one address and no Sentinel, so the platform's address must lead to the current master.
+    """
     (master,) = Redis(target).masters()[1]
     with Redis(target).client() as through, Redis(target).client(master) as direct:
         assert through.execute_command("ROLE")[0] == "master"
@@ -118,8 +127,12 @@ def test_10_one_address_follows_the_master(target: Target) -> None:
 
 
 @pytest.mark.disturbs
+@pytest.mark.confirms_defect(10)
 def test_10_identity_writes_its_events_into_the_database_alone(target: Target) -> None:
-    """A login's events are rows in `eventstore.events2`. They reach Redis only when an event relay is active again."""
+    """Known defect of the design: without an event relay, no login event reaches the queues in Redis.
+
+    A login's events are rows in `eventstore.events2`. They reach Redis only when an event relay is active again.
+    """
     with held(target) as lists, Redis(target).client() as cache:
         with without_relay(target, lists):
             in_database, in_lists = events_of(target), lists.events()
@@ -187,7 +200,10 @@ def drop(administrator: psycopg.Connection[Any], database: str) -> None:
 
 
 def test_14_a_dump_restores_row_for_row(target: Target, tmp_path: Path) -> None:
-    """Run the document's two commands, corrected by findings 14 and 15, with a fresh database."""
+    """A PostgreSQL dump is restored without any difference.
+
+    Run the document's two commands, corrected by findings 14 and 15, with a fresh database.
+    """
     fresh = f"restored_{secrets.token_hex(4)}"
     host, port = target.endpoint("postgresql")
     write_private(tmp_path / "pgpass", f"*:*:*:zitadel:{target.secret('zitadel-password')}\n".encode())
@@ -214,16 +230,24 @@ def test_14_a_dump_restores_row_for_row(target: Target, tmp_path: Path) -> None:
     assert sum(count for count, _ in wanted.values()) > 0, "there was nothing to restore"
 
 
-def test_14_backups_are_automatic_and_restored_again_and_again(target: Target) -> None:
-    """Backups record their runs in the cluster; suites/backup restores the newest one."""
+def test_14_backups_are_automatic_and_restored_again_and_again(target: Target, request: pytest.FixtureRequest) -> None:
+    """PostgreSQL has made a full backup automatically.
+
+    Backups record their runs in the cluster; suites/backup restores the newest one.
+    """
     if not target.instances("backup"):
+        request.node.user_properties.append(("switched_off", "backup.enabled"))
         does_not_apply("backups are not deployed")
     with Postgresql(target).administrator(primary_of(target)) as administrator:
         assert "full" in {row[0] for row in administrator.execute("SELECT kind FROM backups").fetchall()}
 
 
+@pytest.mark.confirms_defect(15)
 def test_15_a_restore_through_a_standbys_address_fails(target: Target) -> None:
-    """The document's host name resolves to all three servers, of which two refuse writes."""
+    """Known defect of the design: the documented restore address includes standbys, which refuse writes.
+
+    The document's host name resolves to all three servers, of which two refuse writes.
+    """
     assert len(standbys_of(target)) >= len(target.instances("postgresql")) / 2
     for standby in standbys_of(target):
         with Postgresql(target).client(standby) as client, pytest.raises(errors.ReadOnlySqlTransaction):
@@ -231,6 +255,7 @@ def test_15_a_restore_through_a_standbys_address_fails(target: Target) -> None:
 
 
 def test_15_the_platforms_address_always_takes_writes(target: Target) -> None:
+    """The platform's PostgreSQL address always accepts writes."""
     for _ in range(6):
         table = f"conformance_{secrets.token_hex(4)}"
         with Postgresql(target).client() as client:
@@ -239,7 +264,10 @@ def test_15_the_platforms_address_always_takes_writes(target: Target) -> None:
 
 
 def test_17_what_is_read_is_what_was_written(target: Target) -> None:
-    """Write and immediately read a hundred times through PgPool; a standby would sometimes lag behind."""
+    """A read through PgPool sees the write just before it.
+
+    Write and immediately read a hundred times through PgPool; a standby would sometimes lag behind.
+    """
     table = f"conformance_{secrets.token_hex(4)}"
     with Pgpool(target).client() as client:
         client.execute(f"CREATE TABLE {table} (id int)".encode())
@@ -253,6 +281,7 @@ def test_17_what_is_read_is_what_was_written(target: Target) -> None:
 
 
 def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> None:
+    """PgPool sends every statement to the primary, and none to a standby."""
     real = primary_of(target).address
     for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
@@ -261,8 +290,9 @@ def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> N
             assert answered == {(real,)}, instance.name
 
 
+@pytest.mark.confirms_defect(20)
 def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> None:
-    """The document's `redis-cli ping` has no password."""
+    """Known defect of the design: the documented Redis health check fails, because it sends no password."""
     for instance in deployed(target, "redis"):
         with pytest.raises(AuthenticationError), connection(instance.address, instance.port, password=None) as asked:
             asked.ping()
@@ -270,8 +300,12 @@ def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> N
             assert knows.ping() is True, instance.name
 
 
+@pytest.mark.confirms_defect(18)
 def test_18_no_event_of_identity_feeds_the_low_queue(target: Target) -> None:
-    """After a login, the database has ZITADEL's event types, but neither of the document's two for `low`."""
+    """Known defect of the design: ZITADEL never emits the events planned for the low-priority queue.
+
+    After a login, the database has ZITADEL's event types, but neither of the document's two for `low`.
+    """
     login_once(login_route(target))
     with zitadels(target) as client:
         types = {row[0] for row in client.execute("SELECT DISTINCT event_type FROM eventstore.events2").fetchall()}

@@ -26,6 +26,7 @@ REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
 @pytest.mark.only_on("kubernetes", "a PodDisruptionBudget is an object of Kubernetes")
 @pytest.mark.parametrize("component", REPLICATED)
 def test_11_a_disruption_budget_protects(target: Target, component: str) -> None:
+    """A disruption budget allows only one pod to be evicted at a time."""
     budgets = cluster.listed(target, "apis/policy/v1:poddisruptionbudgets")
     its_budgets = [one for one in budgets if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component]
     assert sum(one["status"]["expectedPods"] for one in its_budgets) == len(target.instances(component))
@@ -34,8 +35,12 @@ def test_11_a_disruption_budget_protects(target: Target, component: str) -> None
 
 
 @pytest.mark.only_on("kubernetes", "values belong to a release of Helm")
+@pytest.mark.confirms_defect(13)
 def test_13_an_upgrade_without_reuse_values_forgets_the_others(target: Target) -> None:
-    """Use `--dry-run` to compute the values that would replace the release's."""
+    """Known defect of the design: the documented Helm upgrade resets every other value.
+
+    Use `--dry-run` to compute the values that would replace the release's.
+    """
     if names.in_pod():
         does_not_apply("Helm's record of its release is a Secret that a run's account may not read")
     if shutil.which("helm") is None:

@@ -84,24 +84,30 @@ def highest(page: str) -> float:
 
 
 @scratch_servers
+@pytest.mark.confirms_defect(5)
 def test_5_the_alert_called_vault_unsealed_fires_when_vault_is_sealed(sealed: ScratchVault) -> None:
+    """Known defect of the design: the alert named VaultUnsealed fires when Vault is sealed."""
     assert sealed.ask("GET", "sys/seal-status").json()["sealed"] is True
     assert fires(sealed.metrics(), "vault_core_unsealed") != []
 
 
 def test_5_every_node_of_the_platform_says_that_it_is_unsealed(target: Target) -> None:
+    """The metrics of every Vault server show that it is unsealed."""
     for instance in deployed(target, "vault"):
         assert highest(scraped(target, instance)) == 1.0, instance.name
 
 
 def test_5_the_platform_has_the_alert_under_both_names(prometheus: Prometheus) -> None:
+    """The alert for a sealed Vault exists under both its documented and its correct name."""
     with prometheus.client() as client:
         (group,) = client.get("/api/v1/rules", params={"type": "alert"}).json()["data"]["groups"]
     alerts = {rule["name"]: rule["query"] for rule in group["rules"]}
     assert alerts["VaultSealed"] == alerts["VaultUnsealed"]
 
 
+@pytest.mark.confirms_defect(6)
 def test_6_vault_does_not_emit_all_the_names_of_the_document(target: Target) -> None:
+    """Known defect of the design: Vault does not emit some of the documented metrics."""
     emitted: set[str] = set()
     for instance in deployed(target, "vault"):
         emitted |= names(scraped(target, instance))
@@ -128,7 +134,9 @@ def page_of(process: Process, place: str) -> str:
     return until(answer, 10, "the exporter answers", every=0.2)
 
 
+@pytest.mark.confirms_defect(6)
 def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Path) -> None:
+    """Known defect of the design: the PostgreSQL exporter does not use the documented metric names."""
     server, place = target.instances("postgresql")[0], f"{address()}:9187"
     command = [exporter("prometheus-postgres-exporter"), f"--web.listen-address={place}"]
     write_private(tmp_path / "password", target.secret("pgpool-password").encode())
@@ -147,7 +155,9 @@ def test_6_the_postgresql_exporter_has_other_names(target: Target, tmp_path: Pat
     assert {"pg_up", "pg_stat_activity_count"} <= emitted
 
 
+@pytest.mark.confirms_defect(6)
 def test_6_the_redis_exporter_has_other_names(target: Target, tmp_path: Path) -> None:
+    """Known defect of the design: the Redis exporter does not use some of the documented metric names."""
     server, place = target.instances("redis")[0], f"{address()}:9121"
     ca_file = os.environ.get(TRUSTED_CA)
     uri = f"redis{'s' if ca_file else ''}://{server.address}:{server.port}"
@@ -170,13 +180,18 @@ def test_6_the_redis_exporter_has_other_names(target: Target, tmp_path: Path) ->
 
 
 def test_6_on_the_platform_every_name_of_the_document_has_data(prometheus: Prometheus) -> None:
+    """The platform provides the documented metrics that servers and exporters lack."""
     named = set().union(*DOCUMENTS.values())
     assert {name for name in named if not prometheus.query(name)} == set()
 
 
 @scratch_servers
+@pytest.mark.confirms_defect(7)
 def test_7_a_dead_server_has_no_sample_and_the_alert_never_fires(sealed: ScratchVault) -> None:
-    """Test the same server sealed, then dead. Only the failed scrape (`up`) shows that it is dead."""
+    """Known defect of the design: the documented alert stays silent when a server is dead.
+
+    Test the same server sealed, then dead. Only the failed scrape (`up`) shows that it is dead.
+    """
     page = sealed.metrics()
     assert fires(page, "vault_core_unsealed") != []
     sealed.stop()
@@ -189,6 +204,7 @@ def test_7_a_dead_server_has_no_sample_and_the_alert_never_fires(sealed: Scratch
 @pytest.mark.disturbs
 @pytest.mark.only_on("local", "a kubelet restarts stopped servers")
 def test_7_the_platforms_alert_sees_a_dead_server(target: Target, prometheus: Prometheus) -> None:
+    """The platform's alert notices a dead server."""
     dead = target.instances("sentinel")[0]
     waits = f'ALERTS{{alertname="RedisDown", alertstate="pending", instance="{dead.name}"}}'
     target.stop(dead)
@@ -200,14 +216,21 @@ def test_7_the_platforms_alert_sees_a_dead_server(target: Target, prometheus: Pr
 
 
 def test_7_this_suite_takes_no_answer_for_an_answer(target: Target) -> None:
-    """Roles are queried: an address without a server has no role and is not healthy."""
+    """Our own checks do not mistake a silent server for a healthy one.
+
+    Roles are queried: an address without a server has no role and is not healthy.
+    """
     gone = Instance("vault-9", "vault", 9, address(), 8200, "nowhere")
     assert (Vault(target).role(gone), Vault(target).healthy(gone)) == ("", False)
 
 
 @scratch_servers
+@pytest.mark.confirms_defect(19)
 def test_19_an_unsealed_server_also_says_it_is_sealed(unsealed: ScratchVault) -> None:
-    """The series from before the server knew its cluster's name stays at 0, so `== 0` fires on a healthy leader."""
+    """Known defect of the design: the documented alert for a sealed Vault also fires on a healthy one.
+
+    The series from before the server knew its cluster's name stays at 0, so `== 0` fires on a healthy leader.
+    """
     page = unsealed.metrics()
     assert unsealed.ask("GET", "sys/seal-status").json()["sealed"] is False
     assert [one.labels.get("cluster") for one in fires(page, "vault_core_unsealed")] == [""]
@@ -216,10 +239,12 @@ def test_19_an_unsealed_server_also_says_it_is_sealed(unsealed: ScratchVault) ->
 
 
 def test_19_on_the_platform_only_one_series_a_server_counts(target: Target, prometheus: Prometheus) -> None:
+    """The platform's metrics show one seal status for each Vault server."""
     values = {series["metric"]["instance"]: series["value"][1] for series in prometheus.query("vault_unsealed")}
     assert values == {instance.name: "1" for instance in target.instances("vault")}
 
 
 @scratch_servers
 def test_19_the_maximum_by_instance_tells_sealed_from_unsealed(unsealed: ScratchVault, sealed: ScratchVault) -> None:
+    """The corrected alert tells a sealed Vault from an unsealed one."""
     assert (highest(unsealed.metrics()), highest(sealed.metrics())) == (1.0, 0.0)

@@ -93,7 +93,9 @@ EOT
 
 
 @lone_server
+@pytest.mark.confirms_defect(1)
 def test_1_a_policy_on_a_glob_does_not_cover_the_path_itself(lone: ScratchVault) -> None:
+    """Known defect of the design: the documented Vault policy does not cover the secret that is injected."""
     token = token_with(lone, DOCUMENTS_POLICY)
     lone.ask("POST", "secret/data/postgres/zitadel", {"data": {"password": "below"}}).raise_for_status()
     assert lone.ask("GET", "secret/data/postgres/zitadel", token=token).status_code == 200
@@ -101,7 +103,10 @@ def test_1_a_policy_on_a_glob_does_not_cover_the_path_itself(lone: ScratchVault)
 
 
 def test_1_the_platforms_policies_cover_both(target: Target) -> None:
-    """An empty path returns 404 if the role may read it, otherwise 403."""
+    """The platform's Vault policies cover both a path and everything below it.
+
+    An empty path returns 404 if the role may read it, otherwise 403.
+    """
     with vault_as(target, "zitadel") as vault:
         for name in ("postgres", "redis", "zitadel"):
             assert vault.ask("GET", f"secret/data/{name}").status_code == 404, name
@@ -110,8 +115,12 @@ def test_1_the_platforms_policies_cover_both(target: Target) -> None:
 
 
 @lone_server
+@pytest.mark.confirms_defect(2)
 def test_2_a_key_behind_a_hash_is_dropped_and_picks_nothing(lone: ScratchVault, tmp_path: Path) -> None:
-    """The agent treats the text after # as a fragment, so the file contains the whole answer, not the password."""
+    """Known defect of the design: the documented annotation injects the whole secret, not its password.
+
+    The agent treats the text after # as a fragment, so the file contains the whole answer, not the password.
+    """
     assert lone.ask("GET", "secret/data/postgres%23password").status_code == 404
     asked = INJECTORS_TEMPLATE.format(path="secret/data/postgres#password")
     code, said, rendered = render(tmp_path / "hash", lone, asked)
@@ -122,12 +131,14 @@ def test_2_a_key_behind_a_hash_is_dropped_and_picks_nothing(lone: ScratchVault, 
 
 @lone_server
 def test_2_a_template_picks_the_key(lone: ScratchVault, tmp_path: Path) -> None:
+    """A Vault Agent template can pick one key from a secret."""
     picked = '{{ with secret "secret/data/postgres" }}{{ .Data.data.password }}{{ end }}'
     code, said, rendered = render(tmp_path / "template", lone, picked)
     assert (code, rendered) == (0, "of-the-document"), said[-300:]
 
 
 def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
+    """Identity nodes get their database password through a Vault Agent template."""
     for instance in deployed(target, "identity"):
         try:
             agent = inside(target, instance, ["sh", "-c", 'cat "$DATA/agent.hcl"'])
@@ -139,8 +150,12 @@ def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
         assert held.strip() == "held", instance.name
 
 
+@pytest.mark.confirms_defect(3)
 def test_3_a_new_node_that_knows_only_vault_0_cannot_join_while_that_is_gone(scratch: Vaults) -> None:
-    """The survivor leads all the time, so only the new node's configuration decides."""
+    """Known defect of the design: a new Vault server cannot join while vault-0 is down.
+
+    The survivor leads all the time, so only the new node's configuration decides.
+    """
     key = secrets.token_bytes(32)
     survivor, comer = scratch.make("vault-1", key), scratch.make("vault-2", key)
     survivor.start({"vault-0": NOBODY, "vault-2": comer.address}).initialise()
@@ -164,6 +179,7 @@ def joined(server: ScratchVault) -> bool:
 
 
 def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
+    """Every Vault server is configured to join through any of the others."""
     for instance in deployed(target, "vault"):
         configuration = inside(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
         addresses = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
@@ -172,9 +188,13 @@ def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
 
 
 @pytest.mark.parametrize("written", ["vault-${POD_NAME}", "vault-vault-0"])
+@pytest.mark.confirms_defect(4)
 def test_4_the_documents_node_id_is_not_the_pods_name(scratch: Vaults, written: str) -> None:
-    """Vault does not replace ${POD_NAME} in its configuration, so all nodes would have the same id. If a start script
-    replaces it, the id contains `vault-` twice."""
+    """Known defect of the design: Vault's documented node id is not the pod's name.
+
+    Vault does not replace ${POD_NAME} in its configuration, so all nodes would have the same id. If a start script
+    replaces it, the id contains `vault-` twice.
+    """
     server = scratch.make(f"node-{secrets.token_hex(2)}")
     configuration = f"""
 listener "tcp" {{
@@ -206,13 +226,18 @@ storage "raft" {{
 
 
 def test_4_a_node_of_the_platform_is_called_what_its_instance_is_called(target: Target) -> None:
+    """Every Vault server has its own name as its node id."""
     with vault_as(target, "chaos") as vault:
         servers = vault.ask("GET", "sys/storage/raft/configuration").json()["data"]["config"]["servers"]
     assert {one["node_id"] for one in servers} == {instance.name for instance in target.instances("vault")}
 
 
+@pytest.mark.confirms_defect(8)
 def test_8_kv_get_with_data_in_the_path_asks_for_data_twice(target: Target, tmp_path: Path) -> None:
-    """Run the document's command unchanged on the live platform, with a role that may read the secret."""
+    """Known defect of the design: the documented command to read a Vault secret uses a wrong path.
+
+    Run the document's command unchanged on the live platform, with a role that may read the secret.
+    """
     path = f"chaos/findings-{secrets.token_hex(4)}"
     with vault_as(target, "chaos") as vault:
         vault.ask("POST", f"secret/data/{path}", {"data": {"value": "found"}}).raise_for_status()
@@ -243,8 +268,12 @@ def kv_get(target: Target, home: Path, token: str, path: str) -> subprocess.Comp
     return subprocess.run(command, env=variables, capture_output=True, text=True, check=False, timeout=30)
 
 
+@pytest.mark.confirms_defect(12)
 def test_12_without_tls_on_the_listener_a_secret_crosses_the_network_in_clear(scratch: Vaults) -> None:
-    """Record the traffic between a client and a server with the document's listener."""
+    """Known defect of the design: without TLS, Vault's secrets and tokens cross the network unencrypted.
+
+    Record the traffic between a client and a server with the document's listener.
+    """
     value, root = secrets.token_hex(16), secrets.token_hex(8)
     server = scratch.make(f"clear-{secrets.token_hex(2)}").start_without_tls(root)
     try:
@@ -261,6 +290,7 @@ def test_12_without_tls_on_the_listener_a_secret_crosses_the_network_in_clear(sc
 
 
 def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Target) -> None:
+    """Vault's secrets and tokens cannot be read from the network traffic."""
     value, path = secrets.token_hex(16), f"chaos/wire-{secrets.token_hex(4)}"
     with vault_as(target, "chaos") as vault:
         token = vault.token
@@ -281,8 +311,12 @@ def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Ta
 
 
 @lone_server
+@pytest.mark.confirms_defect(16)
 def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: Vaults, lone: ScratchVault) -> None:
-    """A fresh Vault has its own seal key, so it accepts the snapshot only with force."""
+    """Known defect of the design: a fresh Vault refuses a snapshot unless the restore is forced.
+
+    A fresh Vault has its own seal key, so it accepts the snapshot only with force.
+    """
     snapshot = lone.ask("GET", "sys/storage/raft/snapshot").raise_for_status().content
     fresh = scratch.make("fresh").start()
     try:
@@ -295,7 +329,10 @@ def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: Vaults, lone: Scrat
 
 @lone_server
 def test_16_with_the_same_seal_key_the_secrets_are_back(scratch: Vaults, lone: ScratchVault) -> None:
-    """Test the whole procedure: save, start a fresh Vault with the same KMS (here: seal key), force restore, read."""
+    """A fresh Vault with the same seal key restores a secret from a snapshot.
+
+    Test the whole procedure: save, start a fresh Vault with the same KMS (here: seal key), force restore, read.
+    """
     snapshot = lone.ask("GET", "sys/storage/raft/snapshot").raise_for_status().content
     key = (lone.folder / "secrets" / "seal-key").read_bytes()
     fresh = scratch.make("restored", key).start()
@@ -316,8 +353,12 @@ def restored(server: ScratchVault, snapshot: bytes, how: str) -> int:
         return client.post(f"/v1/sys/storage/raft/{how}", content=snapshot, timeout=30).status_code
 
 
+@pytest.mark.confirms_defect(16)
 def test_16_operator_init_fails_on_a_vault_that_set_itself_up(target: Target) -> None:
-    """This is safe on the live platform, because Vault refuses before it changes anything."""
+    """Known defect of the design: the documented "operator init" fails on a Vault that set itself up.
+
+    This is safe on the live platform, because Vault refuses before it changes anything.
+    """
     with vault_as(target) as vault:
         answer = vault.ask("PUT", "sys/init", {"recovery_shares": 1, "recovery_threshold": 1})
     assert answer.status_code == 400
@@ -326,6 +367,9 @@ def test_16_operator_init_fails_on_a_vault_that_set_itself_up(target: Target) ->
 
 @lone_server
 def test_16_operator_init_works_where_set_up_is_switched_off(lone: ScratchVault) -> None:
-    """`lone` was initialised manually, as in the document; a second attempt is refused there too."""
+    """A Vault without automatic setup can be initialised by hand, but only once.
+
+    `lone` was initialised manually, as in the document; a second attempt is refused there too.
+    """
     answer = lone.ask("PUT", "sys/init", {"recovery_shares": 1, "recovery_threshold": 1})
     assert (answer.status_code, "already initialized" in answer.text) == (400, True)

@@ -16,6 +16,7 @@ from suites.identity.contract_parties import CALLBACK, HOME, Issuer, Login, Pers
 
 
 def test_the_official_sdk_and_authlib_log_a_person_in(issuer: Issuer, person: Person) -> None:
+    """A user can log in with ZITADEL's SDK and a standard OIDC client."""
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     claims = login.claims(tokens)
@@ -25,6 +26,7 @@ def test_the_official_sdk_and_authlib_log_a_person_in(issuer: Issuer, person: Pe
 
 
 def test_the_login_page_sees_what_the_application_asked_for(issuer: Issuer) -> None:
+    """The login page receives the parameters that the application sent."""
     login = Login(issuer)
     login.authorize(prompt="login", login_hint="ada", max_age="60", ui_locales="de en")
     shown = issuer.sdk.oidc.get_auth_request(
@@ -36,6 +38,7 @@ def test_the_login_page_sees_what_the_application_asked_for(issuer: Issuer) -> N
 
 
 def test_a_login_page_that_gives_up_sends_the_error_home(issuer: Issuer) -> None:
+    """A cancelled login returns its error to the application."""
     login = Login(issuer)
     login.authorize()
     error = sdk.OIDCServiceAuthorizationError(
@@ -52,6 +55,7 @@ def test_a_login_page_that_gives_up_sends_the_error_home(issuer: Issuer) -> None
 
 
 def test_every_check_changes_the_session_token(issuer: Issuer, person: Person) -> None:
+    """Each step of a login replaces the session token, and the old one is refused."""
     login = Login(issuer)
     login.authorize()
     login.identify(person.login_name)
@@ -65,6 +69,7 @@ def test_every_check_changes_the_session_token(issuer: Issuer, person: Person) -
 
 
 def test_a_session_is_shown_listed_and_deleted(issuer: Issuer, person: Person) -> None:
+    """A session can be read, listed and deleted."""
     login = Login(issuer)
     agent = sdk.SessionServiceUserAgent(fingerprint_id="fp-1", description="a browser")
     login.identify(person.login_name, user_agent=agent, metadata={"k": "dmFsdWU="}, lifetime="3600s")
@@ -93,6 +98,7 @@ def test_a_session_is_shown_listed_and_deleted(issuer: Issuer, person: Person) -
 
 
 def test_users_are_found_by_name_mail_and_id(issuer: Issuer, person: Person) -> None:
+    """Users can be found by name, email address and id."""
     by_id = sdk.UserServiceGetUserByIDRequest(user_id=person.user_id)
     shown = issuer.sdk.users.get_user_by_id(by_id).user
     assert (shown.state, shown.human.profile.given_name) == (sdk.UserServiceUserState.USER_STATE_ACTIVE, "Ada")
@@ -112,6 +118,7 @@ def test_users_are_found_by_name_mail_and_id(issuer: Issuer, person: Person) -> 
 
 
 def test_a_refresh_token_is_rotated_and_the_old_access_token_is_dead(issuer: Issuer, person: Person) -> None:
+    """A refresh replaces both tokens, and the old access token stops working."""
     login = Login(issuer).ready(person)
     first = login.fetch()
     second = dict(login.party.refresh_token(refresh_token=first["refresh_token"]))
@@ -122,10 +129,12 @@ def test_a_refresh_token_is_rotated_and_the_old_access_token_is_dead(issuer: Iss
 
 
 def test_no_refresh_token_without_offline_access(issuer: Issuer, person: Person) -> None:
+    """A refresh token is issued only if offline access was requested."""
     assert "refresh_token" not in tokens_of(issuer, person, "openid")
 
 
 def test_a_refresh_may_narrow_the_scope_and_never_widen_it(issuer: Issuer, person: Person) -> None:
+    """A refresh can narrow a token's scope, but cannot exceed the original one."""
     login = Login(issuer, "openid email offline_access").ready(person)
     first = login.fetch()
     with pytest.raises(OAuthError, match="invalid_scope"):
@@ -137,6 +146,7 @@ def test_a_refresh_may_narrow_the_scope_and_never_widen_it(issuer: Issuer, perso
 
 
 def test_introspection_follows_revocation(issuer: Issuer, person: Person) -> None:
+    """A revoked token is reported as inactive."""
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     answer = issuer.introspect(tokens["access_token"])
@@ -152,6 +162,7 @@ def test_introspection_follows_revocation(issuer: Issuer, person: Person) -> Non
 
 @pytest.mark.parametrize("method", ["GET", "POST"])
 def test_logging_out_ends_session_and_tokens(issuer: Issuer, person: Person, method: str) -> None:
+    """Logging out ends the session and its tokens."""
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     fields = {"id_token_hint": tokens["id_token"], "post_logout_redirect_uri": HOME, "state": "s"}
@@ -164,6 +175,7 @@ def test_logging_out_ends_session_and_tokens(issuer: Issuer, person: Person, met
 
 
 def test_a_removed_user_has_no_sessions_and_no_tokens(issuer: Issuer) -> None:
+    """A deleted user's tokens stop working, and the user cannot log in."""
     person = issuer.add_person()
     login = Login(issuer).ready(person)
     tokens = login.fetch()

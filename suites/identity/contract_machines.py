@@ -39,6 +39,7 @@ def add_machine(issuer: Issuer) -> Person:
 
 
 def test_a_machine_logs_in_by_secret_and_may_see_itself_only(issuer: Issuer, machine: Person, person: Person) -> None:
+    """A service account can log in with its secret, and sees no other user."""
     own = sdk.Zitadel.with_client_credentials(
         issuer.url, machine.login_name, machine.password, transport_options=issuer.transport
     )
@@ -55,6 +56,7 @@ def test_a_machine_logs_in_by_secret_and_may_see_itself_only(issuer: Issuer, mac
 
 
 def test_a_role_opens_what_it_names(issuer: Issuer, machine: Person, person: Person) -> None:
+    """A role grants its permissions, and they end when it is removed."""
     own = sdk.Zitadel.with_client_credentials(
         issuer.url, machine.login_name, machine.password, transport_options=issuer.transport
     )
@@ -75,6 +77,7 @@ def test_a_role_opens_what_it_names(issuer: Issuer, machine: Person, person: Per
 
 
 def test_a_machine_logs_in_by_the_key_file_the_issuer_wrote(issuer: Issuer, machine: Person, tmp_path: Path) -> None:
+    """A service account can log in with its key file until the key is removed."""
     added = issuer.sdk.users.add_key(sdk.UserServiceAddKeyRequest(user_id=machine.user_id, expiration_date=tomorrow()))
     file = tmp_path / "key.json"
     file.touch(mode=0o600)
@@ -96,6 +99,7 @@ def test_a_machine_logs_in_by_the_key_file_the_issuer_wrote(issuer: Issuer, mach
 
 
 def test_authlib_logs_a_machine_in_by_an_assertion_and_by_private_key_jwt(issuer: Issuer, machine: Person) -> None:
+    """A service account can log in with a signed JWT from a standard OAuth client."""
     key, key_id = own_key(issuer, machine)
     endpoint = issuer.metadata["token_endpoint"]
     session = AssertionSession(
@@ -118,6 +122,7 @@ def test_authlib_logs_a_machine_in_by_an_assertion_and_by_private_key_jwt(issuer
 
 @pytest.mark.parametrize("way", ["basic", "post"])
 def test_authlib_logs_a_machine_in_by_secret(issuer: Issuer, machine: Person, way: str) -> None:
+    """A service account can log in with its secret from a standard OAuth client."""
     party = issuer.party(
         machine.login_name, machine.password, "openid", token_endpoint_auth_method=f"client_secret_{way}"
     )
@@ -129,6 +134,7 @@ def test_authlib_logs_a_machine_in_by_secret(issuer: Issuer, machine: Person, wa
 
 
 def test_a_secret_that_was_replaced_or_removed_opens_nothing(issuer: Issuer, machine: Person) -> None:
+    """A service account's secret stops working when it is replaced or removed."""
     old = issuer.party(machine.login_name, machine.password, "openid")
     fresh = issuer.sdk.users.add_secret(sdk.UserServiceAddSecretRequest(user_id=machine.user_id)).client_secret
     with pytest.raises(OAuthError, match="invalid_client"):
@@ -161,6 +167,7 @@ def test_a_secret_that_was_replaced_or_removed_opens_nothing(issuer: Issuer, mac
     ids=str,
 )
 def test_a_wrong_assertion_is_refused(issuer: Issuer, machine: Person, wrong: dict[str, Any]) -> None:
+    """A service account's login with an invalid JWT is refused."""
     key, key_id = own_key(issuer, machine)
     assertion = signed(issuer, machine, key, key_id, wrong)
     answer = issuer.http.post("/oauth/v2/token", data={"grant_type": JWT_BEARER, "assertion": assertion})

@@ -31,6 +31,7 @@ CONNECT = "/zitadel.session.v2.SessionService/CreateSession"
 
 
 def test_a_wrong_password_is_refused_and_the_right_one_still_works(issuer: Issuer, person: Person) -> None:
+    """A wrong password is refused, and the right one still works afterwards."""
     login = Login(issuer)
     login.authorize()
     login.identify(person.login_name)
@@ -48,6 +49,7 @@ def test_a_wrong_password_is_refused_and_the_right_one_still_works(issuer: Issue
 
 
 def test_a_replayed_code_is_refused_and_its_tokens_are_revoked(issuer: Issuer, person: Person) -> None:
+    """A login code that is used twice is refused, and its tokens are revoked."""
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     with pytest.raises(OAuthError, match="invalid_grant"):
@@ -58,6 +60,7 @@ def test_a_replayed_code_is_refused_and_its_tokens_are_revoked(issuer: Issuer, p
 
 
 def test_a_reused_refresh_token_revokes_its_whole_family(issuer: Issuer, person: Person) -> None:
+    """Reusing a refresh token revokes all tokens that came from it."""
     login = Login(issuer).ready(person)
     first = login.fetch()
     second = dict(login.party.refresh_token(refresh_token=first["refresh_token"]))
@@ -70,6 +73,7 @@ def test_a_reused_refresh_token_revokes_its_whole_family(issuer: Issuer, person:
 
 @pytest.mark.parametrize("verifier", ["w" * 43, "", "short", "ü" * 43])
 def test_a_code_is_worth_nothing_without_its_verifier(issuer: Issuer, person: Person, verifier: str) -> None:
+    """A login code is refused with a wrong PKCE verifier (case {case})."""
     login = Login(issuer).ready(person)
     with pytest.raises(OAuthError, match=r"invalid_grant|invalid_request"):
         login.fetch(code_verifier=verifier)
@@ -77,6 +81,7 @@ def test_a_code_is_worth_nothing_without_its_verifier(issuer: Issuer, person: Pe
 
 
 def test_a_code_is_bound_to_its_client_and_address(issuer: Issuer, person: Person) -> None:
+    """A login code works only for its own client and redirect address."""
     login = Login(issuer).ready(person)
     good = {"grant_type": "authorization_code", "code": parse_qs(urlsplit(login.callback).query)["code"][0]}
     good |= {"redirect_uri": CALLBACK, "client_id": issuer.client_id, "code_verifier": login.verifier}
@@ -92,6 +97,7 @@ def test_a_code_is_bound_to_its_client_and_address(issuer: Issuer, person: Perso
 
 
 def test_a_code_of_a_session_that_has_ended_opens_nothing(issuer: Issuer, person: Person) -> None:
+    """A login code is refused once its session has ended."""
     login = Login(issuer).ready(person)
     issuer.sdk.sessions.delete_session(sdk.SessionServiceDeleteSessionRequest(session_id=login.session_id))
     with pytest.raises(OAuthError, match="invalid_grant"):
@@ -99,6 +105,7 @@ def test_a_code_of_a_session_that_has_ended_opens_nothing(issuer: Issuer, person
 
 
 def test_an_expired_session_logs_nobody_in(issuer: Issuer, person: Person) -> None:
+    """An expired session cannot complete a login."""
     login = Login(issuer)
     login.authorize()
     login.identify(person.login_name, lifetime="2s")
@@ -125,6 +132,7 @@ def test_an_expired_session_logs_nobody_in(issuer: Issuer, person: Person) -> No
     ids=str,
 )
 def test_unknown_client_and_foreign_address_are_never_redirected_to(issuer: Issuer, changed: dict[str, str]) -> None:
+    """A login never redirects to an unknown client or address."""
     answer = issuer.http.get("/oauth/v2/authorize", params=AUTHORIZE | {"client_id": issuer.client_id} | changed)
     assert (answer.status_code, "location" in answer.headers) == (400, False)
     assert "evil" not in answer.text
@@ -147,6 +155,7 @@ def test_unknown_client_and_foreign_address_are_never_redirected_to(issuer: Issu
     ids=str,
 )
 def test_other_mistakes_are_told_to_the_application(issuer: Issuer, changed: dict[str, str], error: str) -> None:
+    """An invalid login request returns an error to the application ({changed})."""
     answer = issuer.http.get("/oauth/v2/authorize", params=AUTHORIZE | {"client_id": issuer.client_id} | changed)
     query = parse_qs(urlsplit(answer.headers["location"]).query)
     assert answer.headers["location"].startswith(CALLBACK)
@@ -154,6 +163,7 @@ def test_other_mistakes_are_told_to_the_application(issuer: Issuer, changed: dic
 
 
 def test_a_request_for_another_host_finds_no_instance(issuer: Issuer) -> None:
+    """A request for an unknown host name is refused."""
     other = {"host": "elsewhere.test"}
     answer = issuer.http.get("/oauth/v2/keys", headers=other)
     assert (answer.status_code, "unable to set instance" in answer.text) == (404, True)
@@ -161,6 +171,7 @@ def test_a_request_for_another_host_finds_no_instance(issuer: Issuer) -> None:
 
 
 def test_a_tampered_token_opens_nothing(issuer: Issuer, person: Person) -> None:
+    """A token that was tampered with is refused."""
     login = Login(issuer).ready(person)
     tokens = login.fetch()
     for name in ("access_token", "refresh_token", "id_token"):
@@ -180,6 +191,7 @@ def test_a_tampered_token_opens_nothing(issuer: Issuer, person: Person) -> None:
 
 
 def test_a_foreign_logout_address_is_refused_and_nobody_is_logged_out(issuer: Issuer, person: Person) -> None:
+    """A logout with an unknown redirect address is refused, and logs nobody out."""
     tokens = Login(issuer).ready(person).fetch()
     fields = {"id_token_hint": tokens["id_token"], "post_logout_redirect_uri": "https://evil.test/"}
     answer = issuer.http.get("/oidc/v1/end_session", params=fields)
@@ -188,6 +200,7 @@ def test_a_foreign_logout_address_is_refused_and_nobody_is_logged_out(issuer: Is
 
 
 def test_introspection_is_for_the_api_application_alone(issuer: Issuer) -> None:
+    """Only the API application may introspect tokens."""
     for auth in ((issuer.api_client_id, "wrong"), ("nobody", issuer.api_secret), (issuer.client_id, "")):
         answer = issuer.http.post("/oauth/v2/introspect", data={"token": "x"}, auth=auth)
         assert (answer.status_code, answer.json()["error"]) == (401, "invalid_client")
@@ -195,6 +208,7 @@ def test_introspection_is_for_the_api_application_alone(issuer: Issuer) -> None:
 
 
 def test_an_access_token_without_the_apis_audience_opens_no_api(issuer: Issuer, person: Person) -> None:
+    """The API refuses an access token that was not issued for it."""
     tokens = Login(issuer).ready(person).fetch()
     for token in (tokens["access_token"], "nonsense", "ü"):
         headers = [(b"authorization", f"Bearer {token}".encode())]
@@ -270,6 +284,7 @@ def test_an_access_token_without_the_apis_audience_opens_no_api(issuer: Issuer, 
 def test_bad_input_is_refused_and_never_the_servers_error(
     issuer: Issuer, method: str, path: str, body: bytes, headers: dict[str, str], status: int
 ) -> None:
+    """A bad request is refused, and leaks nothing (case {case}: {method} {path})."""
     answer = issuer.http.request(method, path, content=body, headers=issuer.service | headers)
     assert answer.status_code == status, answer.text
     assert not [secret for secret in (issuer.token, issuer.api_secret) if secret in answer.text]
@@ -282,6 +297,7 @@ def leaks() -> list[str]:
 
 
 def test_what_a_json_body_says_beside_the_contract_is_ignored(issuer: Issuer, person: Person) -> None:
+    """Unknown fields in a JSON request are ignored."""
     body: dict[str, Any] = {"checks": {"user": {"userId": person.user_id, "unknown": 1}}, "unknown": {"a": []}}
     answer = issuer.http.post("/v2/sessions", json=body, headers=issuer.service)
     assert answer.status_code == 201

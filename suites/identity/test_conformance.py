@@ -36,6 +36,7 @@ FROM eventstore.events2 WHERE aggregate_id = ANY(%(ids)s) ORDER BY "position", i
 
 
 def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, shared_platform: Target) -> None:
+    """Logins use the client id that is stored in Vault."""
     client_id = shared_platform.settings["zitadel"].get("generatedIds") and from_vault(shared_platform).get("client_id")
     if not client_id:
         does_not_apply("this platform was set up with fixed client ids")
@@ -44,12 +45,14 @@ def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, s
 
 
 def test_every_node_is_reached_through_the_edge(issuer: Issuer, shared_platform: Target) -> None:
+    """The edge sends requests to every identity node."""
     nodes = {instance.name for instance in shared_platform.instances("identity")}
     seen = {issuer.http.get("/oauth/v2/keys").headers["x-served-by"] for _ in range(10 * len(nodes))}
     assert seen == nodes
 
 
 def test_every_node_publishes_the_same_keys_and_description(shared_platform: Target) -> None:
+    """All identity nodes publish the same signing keys and OIDC configuration."""
     identity = components.of(shared_platform, "identity")
     for path in ("/oauth/v2/keys", "/.well-known/openid-configuration"):
         answers = []
@@ -61,6 +64,7 @@ def test_every_node_publishes_the_same_keys_and_description(shared_platform: Tar
 
 
 def test_metrics_carry_the_owners_names(issuer: Issuer, person: Person, shared_platform: Target) -> None:
+    """The identity nodes provide the documented metrics."""
     for _ in range(4):  # enough for each node to answer both kinds of calls, whichever the edge chooses
         login = Login(issuer)
         login.authorize()
@@ -73,7 +77,10 @@ def test_metrics_carry_the_owners_names(issuer: Issuer, person: Person, shared_p
 
 
 def test_every_node_uses_its_cache(issuer: Issuer, person: Person, shared_platform: Target) -> None:
-    """After a short outage of Redis, a node avoids it for a minute, and then until a login tries it again."""
+    """Every identity node uses its Redis cache.
+
+    After a short outage of Redis, a node avoids it for a minute, and then until a login tries it again.
+    """
 
     def breakers_closed() -> bool:
         Login(issuer).identify(person.login_name)
@@ -92,6 +99,7 @@ def _metrics(target: Target) -> Iterator[str]:
 def test_a_login_is_told_event_by_event_with_zitadels_names(
     issuer: Issuer, person: Person, shared_platform: Target
 ) -> None:
+    """A login is recorded as ZITADEL's events, in the right order."""
     login = Login(issuer).ready(person)
     login.fetch()
     rows = _events(shared_platform, [login.session_id, login.request_id, person.user_id])

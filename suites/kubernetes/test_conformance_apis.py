@@ -43,12 +43,13 @@ def warnings(client: httpx.Client, path: str) -> list[str]:
 
 
 def test_the_server_does_warn_of_what_is_deprecated(target: Target) -> None:
-    """Otherwise the absence of warnings would prove nothing."""
+    """The cluster warns of deprecated APIs, so our check for them works."""
     with cluster.api_client(target) as client:
         assert "deprecated" in " ".join(warnings(client, "/api/v1/componentstatuses"))
 
 
 def test_nothing_of_the_release_uses_a_deprecated_api(target: Target) -> None:
+    """The release uses no deprecated Kubernetes API."""
     used = {(each["apiVersion"], each["kind"]) for each in manifest(target)}
     found = {}
     with cluster.api_client(target) as client:
@@ -66,7 +67,10 @@ def root(version: str) -> str:
 
 
 def test_what_is_there_was_written_with_versions_the_chart_names(target: Target) -> None:
-    """The objects' managedFields show that no hook or start script uses another version."""
+    """The release's objects were written only with the API versions in the chart.
+
+    The objects' managedFields show that no hook or start script uses another version.
+    """
     named = {(each["apiVersion"], each["kind"]) for each in manifest(target)}
     assert ("apps/v1", "StatefulSet") in named
     odd = []

@@ -13,11 +13,13 @@ pytestmark = pytest.mark.only_on("kubernetes", "budgets are objects of Kubernete
 
 @pytest.mark.parametrize("component", PORTS)
 def test_every_pod_is_covered_by_one_budget(target: Target, component: str) -> None:
+    """Every pod is covered by exactly one disruption budget."""
     names = [pod["metadata"]["name"] for one in budgets(target, component) for pod in covered(target, one)]
     assert sorted(names) == sorted(instance.name for instance in target.instances(component))
 
 
 def test_identitys_budget_is_that_of_the_values(target: Target) -> None:
+    """The identity service has the disruption budget that the chart's values set."""
     (budget,) = budgets(target, "identity")
     wanted = target.settings["zitadel"]["podDisruptionBudget"]
     assert {key: budget["spec"].get(key) for key in wanted} == wanted
@@ -25,6 +27,7 @@ def test_identitys_budget_is_that_of_the_values(target: Target) -> None:
 
 @pytest.mark.parametrize("component", [name for name in PORTS if name != "identity"])
 def test_one_may_be_away_at_a_time(target: Target, component: str) -> None:
+    """The disruption budget limits evictions to one pod at a time."""
     for budget in budgets(target, component):
         away = {"minAvailable": 1} if component == "redis" else {"maxUnavailable": 1}
         assert away.items() <= budget["spec"].items(), budget["metadata"]["name"]

@@ -28,6 +28,7 @@ OPEN_TO_ALL = {"edge": {443}, "mailfront": {443, 465, 587, 993, 995}}
 
 
 def test_every_namespace_denies_by_default(target: Target) -> None:
+    """Every namespace denies incoming traffic by default."""
     for namespace in chart_names.PLATFORM_NAMESPACES:
         whole = [
             one["metadata"]["name"]
@@ -41,6 +42,7 @@ def test_every_namespace_denies_by_default(target: Target) -> None:
 
 @pytest.mark.parametrize("component", PORTS)
 def test_a_policy_of_its_own_says_who_reaches(target: Target, component: str) -> None:
+    """A network policy says which clients may connect."""
     its_policies = [
         one
         for one in cluster.listed(target, POLICIES)
@@ -111,6 +113,7 @@ def more_ports(target: Target, component: str) -> list[int]:
 
 @pytest.mark.usefixtures("enforced")
 def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
+    """An unrelated pod can reach only the public ports."""
     known = places(target)
     where = ("identity", chart_names.STRANGER, "stranger")
     command = ["python", "-c", TRIES, json.dumps(list(known))]
@@ -121,6 +124,7 @@ def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
 
 @pytest.mark.usefixtures("enforced")
 def test_the_suite_reaches_no_port_that_is_not_meant_for_it(target: Target) -> None:
+    """Our test clients can reach Vault's API, but not its Raft port."""
     for instance in deployed(target, "vault"):
         assert reached(instance.address, instance.port), f"{instance.name} cannot be reached"
         assert not reached(instance.address, 8201), f"{instance.name}: the Raft port is open to more than its peers"
@@ -129,7 +133,10 @@ def test_the_suite_reaches_no_port_that_is_not_meant_for_it(target: Target) -> N
 @pytest.mark.usefixtures("enforced")
 @pytest.mark.parametrize("component", ["postgresql", "pgpool", "redis", "sentinel"])
 def test_databases_reach_nothing_outside_their_namespace(target: Target, component: str) -> None:
-    """The connection to a peer shows that the probe works. PgPools talk to PostgreSQL, and not to each other."""
+    """Database pods cannot connect to the edge, which is outside their namespace.
+
+    The connection to a peer shows that the probe works. PgPools talk to PostgreSQL, and not to each other.
+    """
     peer = target.instances("postgresql" if component == "pgpool" else component)[0]
     outside = target.instances("edge")[0]
     speaker = target.instances(component)[-1]

@@ -38,7 +38,10 @@ def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
 
 
 def test_every_instance_carries_the_platforms_label(target: Target) -> None:
-    """`kubectl get pods -A -l app.kubernetes.io/part-of=blinkchamber-platform` must show all instances."""
+    """Every server's pod has the platform's label.
+
+    `kubectl get pods -A -l app.kubernetes.io/part-of=blinkchamber-platform` must show all instances.
+    """
     label, value = chart_names.PART_OF
     labelled = {
         pod["metadata"]["name"] for pod in cluster.pods(target) if pod["metadata"]["labels"].get(label) == value
@@ -47,11 +50,13 @@ def test_every_instance_carries_the_platforms_label(target: Target) -> None:
 
 
 def test_every_pod_of_the_platforms_namespaces_carries_it_too(target: Target) -> None:
+    """Every pod in the platform's namespaces has the platform's label."""
     label, value = chart_names.PART_OF
     assert [cluster.full_name(p) for p in cluster.pods(target) if p["metadata"]["labels"].get(label) != value] == []
 
 
 def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) -> None:
+    """Every container has requests and limits for CPU and memory."""
     lacking = [
         f"{cluster.full_name(pod)} {box['name']}: {kind} {what}"
         for pod in cluster.pods(target)
@@ -65,6 +70,7 @@ def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) 
 
 @pytest.mark.parametrize("component", PORTS)
 def test_requests_and_limits_are_those_of_the_values(target: Target, component: str) -> None:
+    """Resource requests and limits match the chart's values."""
     usual, own = target.settings["resources"], target.settings["servers"].get(component, {})
     size = "zitadel" if component == "identity" and runs_program(target.settings) else component
     if component in ("vault", "backup") and is_hashicorp(target.settings):
@@ -76,7 +82,7 @@ def test_requests_and_limits_are_those_of_the_values(target: Target, component: 
 
 @pytest.mark.parametrize("component", PORTS)
 def test_probes_ask_the_server(target: Target, component: str) -> None:
-    """There are separate checks for startup, readiness and liveness."""
+    """Pods have startup, readiness and liveness probes with suitable timing."""
     for name, box in servers(target, component):
         assert {"startupProbe", "readinessProbe", "livenessProbe"} <= set(box), name
         ready, alive = box["readinessProbe"], box["livenessProbe"]
@@ -99,7 +105,10 @@ def by_workload(target: Target) -> dict[tuple[str, str], dict[str, str]]:
 
 
 def test_no_two_of_up_to_three_pods_share_a_node(target: Target) -> None:
-    """Redis servers of different sets may share a node, because separating the servers of a set has priority."""
+    """Workloads of up to three pods are spread over different nodes.
+
+    Redis servers of different sets may share a node, because separating the servers of a set has priority.
+    """
     shared = {}
     for (_, name), places in by_workload(target).items():
         together = max(Counter(places.values()).values())
@@ -109,6 +118,7 @@ def test_no_two_of_up_to_three_pods_share_a_node(target: Target) -> None:
 
 
 def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> None:
+    """A Redis master and its replica run on different nodes."""
     places = defaultdict(list)
     for instance in deployed(target, "redis"):
         places[instance.ordinal].append(instance.node)
@@ -117,7 +127,7 @@ def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> No
 
 
 def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None:
-    """The exception is the edge of the suite's own clients."""
+    """The node of our test clients runs no server of the platform except an edge."""
     if not target.settings["scheduling"]["avoidSuiteNode"]:
         does_not_apply("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
     with cluster.api_client(target) as client:
@@ -129,6 +139,7 @@ def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None
 
 
 def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:
+    """Every node that runs a server also runs an edge."""
     edges = {instance.node for instance in deployed(target, "edge")}
     with cluster.api_client(target) as client:
         service = client.get("/api/v1/namespaces/ingress/services/edge").raise_for_status().json()
@@ -138,7 +149,10 @@ def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:
 
 
 def test_no_container_may_more_than_serve(target: Target) -> None:
-    """No root (except Postfix), no capabilities, no privilege escalation, and a read-only root file system."""
+    """Every container runs with only the privileges that it needs.
+
+    No root (except Postfix), no capabilities, no privilege escalation, and a read-only root file system.
+    """
     for pod in cluster.pods(target):
         whole = pod["spec"].get("securityContext", {})
         for box in cluster.containers(pod):
@@ -154,6 +168,7 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
 
 
 def test_no_namespace_of_the_platform_admits_more(target: Target) -> None:
+    """Every namespace enforces the strictest Pod Security level that its pods allow."""
     with cluster.api_client(target) as client:
         for namespace in chart_names.PLATFORM_NAMESPACES:
             labels = client.get(f"/api/v1/namespaces/{namespace}").raise_for_status().json()["metadata"]["labels"]

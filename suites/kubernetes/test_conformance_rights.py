@@ -95,6 +95,7 @@ def token_of(target: Target, account: str) -> str:
 
 
 def test_no_account_is_left_out_here(target: Target) -> None:
+    """Our checks of permissions cover every service account."""
     found = {cluster.full_name(one) for one in cluster.listed(target, "api/v1:serviceaccounts")}
     further = {f"{server['namespace']}/{name}" for name, server in SERVERS.items()}  # only if the component is enabled
     assert (found - further) | {"database/platform-test"} == set(ACCOUNTS) - further
@@ -118,6 +119,7 @@ def rights(client: httpx.Client, namespace: str) -> set[Right]:
 
 @pytest.mark.parametrize("account", ACCOUNTS)
 def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: str) -> None:
+    """The service account {account} has exactly the permissions that it needs."""
     with cluster.api_client(target, token_of(target, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
@@ -143,7 +145,10 @@ FORBIDDEN = [
 
 @pytest.mark.parametrize("account", ACCOUNTS)
 def test_an_account_tries_what_it_may_not(target: Target, account: str) -> None:
-    """Send the real request and query the API's access review, in the account's own namespace."""
+    """Kubernetes refuses forbidden requests from the service account {account}.
+
+    Send the real request and query the API's access review, in the account's own namespace.
+    """
     namespace, _, name = account.partition("/")
     body = {
         "apiVersion": "v1",
@@ -183,7 +188,10 @@ def opinion(client: httpx.Client, namespace: str, verb: str, resource: str, path
 
 
 def test_vault_may_have_tokens_reviewed(target: Target) -> None:
-    """Kubernetes auth would not work without this."""
+    """Vault may ask Kubernetes to verify service account tokens.
+
+    Kubernetes auth would not work without this.
+    """
     shown = token_of(target, "identity/zitadel")
     body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": shown}}
     with cluster.api_client(target, token_of(target, "blinkchamber/vault")) as client:
@@ -192,13 +200,17 @@ def test_vault_may_have_tokens_reviewed(target: Target) -> None:
 
 
 def test_the_injector_may_watch_its_webhook(target: Target) -> None:
+    """The Vault Agent Injector may read its webhook's configuration."""
     with cluster.api_client(target, token_of(target, "blinkchamber/vault-agent-injector")) as client:
         answer = client.get("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations")
     assert answer.status_code == 200
 
 
 def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
-    """Only the pods above and identity's init container use a token."""
+    """No container mounts a Kubernetes token that it does not need.
+
+    Only the pods above and identity's init container use a token.
+    """
     for pod in cluster.pods(target):
         tokens = {
             volume["name"]
@@ -214,12 +226,14 @@ def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
 
 @pytest.mark.parametrize("component", component_parameters(name for name in PORTS if name not in TOKENS_ARE_FOR))
 def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str) -> None:
+    """No Kubernetes token is present inside the running container."""
     found = {instance.name: has_token(target, instance) for instance in target.instances(component)}
     assert found
     assert not any(found.values()), found
 
 
 def test_no_role_of_the_platform_names_everything(target: Target) -> None:
+    """No Kubernetes role of the platform uses a wildcard."""
     group = "apis/rbac.authorization.k8s.io/v1"
     roles = cluster.listed(target, f"{group}:roles")
     with cluster.api_client(target) as client:
@@ -233,6 +247,7 @@ def test_no_role_of_the_platform_names_everything(target: Target) -> None:
 
 @pytest.mark.parametrize("account", [names.RUN_ACCOUNT, "chaosblink-agent"])
 def test_the_suites_own_accounts_make_no_pod_and_read_no_secret(target: Target, account: str) -> None:
+    """Our own account {account} cannot create pods, run commands in them or list secrets."""
     with cluster.api_client(target, cluster.as_release(target).account_token(names.NAMESPACE, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE):
             for verb, resource in (("create", "pods"), ("create", "pods/exec"), ("list", "secrets")):

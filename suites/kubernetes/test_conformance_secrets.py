@@ -29,6 +29,7 @@ def identitys(target: Target) -> list[dict[str, Any]]:
 
 
 def test_identitys_secrets_come_from_the_injector(target: Target) -> None:
+    """Identity pods get their secrets from the Vault Agent Injector, and keep them in memory."""
     for pod in identitys(target):
         name, annotations = cluster.full_name(pod), pod["metadata"]["annotations"]
         assert annotations.get("vault.hashicorp.com/agent-inject-status") == "injected", name
@@ -40,12 +41,13 @@ def test_identitys_secrets_come_from_the_injector(target: Target) -> None:
 
 
 def test_identity_mounts_no_secret_of_kubernetes(target: Target) -> None:
-    """All its secrets come from Vault."""
+    """Identity pods mount no Kubernetes Secret."""
     for pod in identitys(target):
         assert [volume["name"] for volume in pod["spec"]["volumes"] if "secret" in volume] == [], cluster.full_name(pod)
 
 
 def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
+    """No container gets a Kubernetes Secret as an environment variable."""
     for pod in cluster.pods(target):
         for box in cluster.containers(pod):
             given = [one for one in box.get("env", []) if "secretKeyRef" in one.get("valueFrom", {})]
@@ -54,6 +56,7 @@ def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
 
 
 def test_no_secret_is_in_a_config_map(target: Target) -> None:
+    """No ConfigMap contains a secret."""
     secrets = exposure.secret_forms(target)
     maps = cluster.listed(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
     assert len(maps) > len(chart_names.PLATFORM_NAMESPACES)
@@ -62,6 +65,7 @@ def test_no_secret_is_in_a_config_map(target: Target) -> None:
 
 
 def test_no_secret_is_in_what_the_api_says_of_a_pod(target: Target) -> None:
+    """No pod's specification or status contains a secret."""
     secrets = exposure.secret_forms(target)
     found = {cluster.full_name(pod): exposure.named_in(_text(pod), secrets) for pod in cluster.pods(target)}
     assert found
@@ -82,7 +86,10 @@ def _strings(content: Any) -> list[bytes]:
 
 
 def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
-    """Include ended containers: the setup has seen all secrets, and the injector's init container identity's."""
+    """No container's log contains a secret.
+
+    Include ended containers: the setup has seen all secrets, and the injector's init container identity's.
+    """
     secrets = exposure.secret_forms(target)
     read, found = 0, {}
     with cluster.api_client(target) as client:
@@ -98,6 +105,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 
 
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
+    """The Vault Agent Injector's environment contains no secret."""
     secrets = exposure.secret_forms(target)
     pods = [pod for pod in cluster.serving(target) if pod["metadata"]["labels"].get(COMPONENT) == "injector"]
     assert pods
@@ -118,6 +126,7 @@ def logged_in(target: Target, role: str, account: str) -> tuple[int, dict[str, A
 
 
 def test_vault_lets_identitys_account_in_and_gives_it_its_policies(target: Target) -> None:
+    """The identity service's account can log in to Vault, and gets the right policies."""
     role, namespace, account = APPLICATIONS["zitadel"]
     status, answer = logged_in(target, role, f"{namespace}/{account}")
     assert status == 200, answer.get("errors")
@@ -130,18 +139,23 @@ def test_vault_lets_identitys_account_in_and_gives_it_its_policies(target: Targe
     "account", ["identity/default", "identity/eventrelay", "blinkchamber/vault", "database/postgresql", "ingress/edge"]
 )
 def test_vault_lets_no_other_account_in(target: Target, account: str) -> None:
+    """The service account {account} cannot log in to Vault as ZITADEL."""
     status, answer = logged_in(target, APPLICATIONS["zitadel"][0], account)
     assert status == 403, status
     assert "auth" not in answer or answer["auth"] is None
 
 
 def test_vault_knows_no_role_it_was_not_given(target: Target) -> None:
+    """Vault refuses a login with an unknown role."""
     status, _ = logged_in(target, "admin", "identity/zitadel")
     assert status in (400, 403), status
 
 
 def test_vault_takes_no_token_it_cannot_have_reviewed(target: Target) -> None:
-    """Use a well-formed token with a wrong signature."""
+    """Vault refuses a forged Kubernetes token.
+
+    Use a well-formed token with a wrong signature.
+    """
     _, namespace, account = APPLICATIONS["zitadel"]
     head, body, signature = cluster.as_release(target).account_token(namespace, account).split(".")
     with vault_as(target) as nobody:

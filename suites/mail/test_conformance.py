@@ -112,7 +112,10 @@ def refusal(client: smtplib.SMTP, sender: str, recipient: str, content: bytes = 
 
 @pytest.mark.parametrize("way", ["TLS from the start", "STARTTLS"])
 def test_a_mail_arrives_unchanged(mailfront: Mail, way: str) -> None:
-    """Use headers in other scripts, a line with a single dot, and an attachment."""
+    """A mail arrives unchanged.
+
+    Use headers in other scripts, a line with a single dot, and an attachment.
+    """
     identity = new()
     with mailfront.submission() if way != "STARTTLS" else mailfront.starttls() as client:
         if way == "STARTTLS":
@@ -124,6 +127,7 @@ def test_a_mail_arrives_unchanged(mailfront: Mail, way: str) -> None:
 
 
 def test_a_mail_is_read_by_pop3(mailfront: Mail) -> None:
+    """A mail can be fetched with POP3."""
     identity, person = new(), f"user-32@{DOMAIN}"
     with mailfront.submission(SENDER) as client:
         client.sendmail(SENDER, person, compose("conformance", identity, SENDER, person))
@@ -142,6 +146,7 @@ def test_a_mail_is_read_by_pop3(mailfront: Mail) -> None:
 
 
 def test_a_person_reads_and_writes_in_the_webmail(mailfront: Mail) -> None:
+    """A user can read and send mail in the webmail."""
     identity = new()
     with mailfront.submission(SENDER) as client:
         client.sendmail(SENDER, RECIPIENT, f"Subject: {identity}\r\n\r\nread this in a browser\r\n".encode())
@@ -154,7 +159,10 @@ def test_a_person_reads_and_writes_in_the_webmail(mailfront: Mail) -> None:
 
 
 def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
-    """Try all four ways at once, because each refusal is delayed by seconds."""
+    """The mail servers refuse a wrong password.
+
+    Try all four ways at once, because each refusal is delayed by seconds.
+    """
     mailfront.password = "wrong"
     with mailfront.submission() as client, ThreadPoolExecutor() as pool:
         smtp = pool.submit(client.login, SENDER, "wrong")
@@ -170,11 +178,13 @@ def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
 
 
 def test_nobody_sends_without_a_login(mailfront: Mail) -> None:
+    """Nobody can send mail without logging in."""
     with mailfront.submission() as client:
         assert refusal(client, "someone@example.org", "someone@example.com").startswith("530 ")
 
 
 def test_no_password_is_taken_without_tls(mailfront: Mail) -> None:
+    """The mail server accepts no password without TLS."""
     with mailfront.starttls() as client:
         client.ehlo()
         assert not client.has_extn("auth")
@@ -182,17 +192,22 @@ def test_no_password_is_taken_without_tls(mailfront: Mail) -> None:
 
 
 def test_no_mail_leaves_the_platform(mailfront: Mail) -> None:
+    """Mail to an outside address is refused."""
     with mailfront.submission(SENDER) as client:
         assert refusal(client, SENDER, "someone@example.com") == "554 5.7.1"
 
 
 def test_nobody_sends_in_anothers_name(mailfront: Mail) -> None:
+    """Nobody can send mail in another user's name."""
     with mailfront.submission(SENDER) as client:
         assert refusal(client, RECIPIENT, RECIPIENT) == "553 5.7.1"
 
 
 def test_an_oversized_mail_is_refused(mailfront: Mail) -> None:
-    """Test both an announced size and one that shows only during transfer."""
+    """An oversized mail is refused.
+
+    Test both an announced size and one that shows only during transfer.
+    """
     with mailfront.submission(SENDER) as client:
         largest = int(client.esmtp_features["size"])
         assert client.mail(SENDER, [f"size={largest + 1}"])[0] == 552
@@ -204,6 +219,7 @@ def test_an_oversized_mail_is_refused(mailfront: Mail) -> None:
 
 
 def test_mail_for_a_full_mailbox_is_refused(mailfront: Mail) -> None:
+    """Mail for a full mailbox is refused."""
     person = f"{new()}@{DOMAIN}"
     target = mailfront.target
     place = libpq.parameters(*target.endpoint("postgresql"), "mail", "mail", target.secret("mail-password"))
@@ -222,6 +238,7 @@ def test_mail_for_a_full_mailbox_is_refused(mailfront: Mail) -> None:
 
 @pytest.mark.only_on("local", "a pod's connections are on another machine")
 def test_postfix_is_connected_to_the_platform_alone(mailfront: Mail) -> None:
+    """Postfix has no connection to anything outside the platform."""
     target = mailfront.target
     with mailfront.submission(SENDER) as client:
         refusal(client, SENDER, "someone@example.com")
@@ -248,6 +265,7 @@ def connected(target: Target, instance: Instance) -> Iterator[str]:
 
 @pytest.mark.only_on("local", "its configuration is on another machine")
 def test_postfix_has_nothing_to_send_mail_away_with(mailfront: Mail) -> None:
+    """Postfix has no service that could deliver mail outside the platform."""
     for instance in deployed(mailfront.target, "postfix"):
         services = mailfront.target.state / "instances" / instance.name / "data" / "etc" / "master.cf"
         commands = [line.split()[-1] for line in services.read_text().splitlines() if not line.startswith("#")]

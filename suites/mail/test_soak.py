@@ -15,6 +15,7 @@ class TestSoak:
     sent_are = "mails"
 
     def test_what_was_acknowledged_is_there_once_and_unchanged(self, sent: Sent) -> None:
+        """Every accepted mail is stored once and unchanged, despite the kills."""
         assert [read.why for read in sent.reads if not read.complete] == []
         copies = durability(sent.operations, sent.reads, sent.reads[0].store)
         assert copies

@@ -66,6 +66,7 @@ def prometheus(target: Target, deadline: float) -> Prometheus:
 
 
 def test_every_server_is_asked_by_every_prometheus(target: Target, prometheus: Prometheus) -> None:
+    """Every Prometheus scrapes every monitored server."""
     watched = [instance for name in WATCHED for instance in target.instances(name)]
     named = {f"{instance.address}:{instance.port}": instance.name for instance in watched}  # in a cluster identity's
     for instance in prometheus.instances():
@@ -76,27 +77,32 @@ def test_every_server_is_asked_by_every_prometheus(target: Target, prometheus: P
 
 @pytest.mark.parametrize("name", OWNERS)
 def test_a_metric_of_the_owners_document_has_data(prometheus: Prometheus, target: Target, name: str) -> None:
+    """The documented metric {name} has data."""
     if name.startswith("zitadel_") and not is_stand_in(target.settings):
         does_not_apply("only for the stand-in: ZITADEL has no metric of this name")
     assert prometheus.query(name) != []
 
 
 def test_the_canary_logs_in(prometheus: Prometheus) -> None:
+    """The monitoring's test login succeeds."""
     assert [series["value"][1] for series in prometheus.query("login_succeeded")] == ["1"]
 
 
 def test_nothing_fires_on_a_healthy_platform(prometheus: Prometheus) -> None:
+    """No alert fires while the platform is healthy."""
     firing = prometheus.query('ALERTS{alertstate="firing"}')
     assert [series["metric"] for series in firing] == []
 
 
 def test_every_instance_could_be_missed(target: Target, prometheus: Prometheus) -> None:
+    """Prometheus and Alertmanager can each lose one server."""
     for component in (prometheus, Alertmanager(target)):
         assert len(component.instances()) >= 2
         assert component.redundant().ok, component.redundant().why
 
 
 def test_an_alert_that_both_prometheis_send_reaches_the_receiver_once(target: Target, prometheus: Prometheus) -> None:
+    """An alert that both Prometheus servers send is delivered only once."""
     name, began = f"Conformance{secrets.token_hex(4)}", time.time()
     over = datetime.now(UTC) + timedelta(minutes=5)
     alert: dict[str, Any] = {"labels": {"alertname": name, "severity": "none"}, "endsAt": over.isoformat()}

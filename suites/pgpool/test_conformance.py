@@ -34,16 +34,23 @@ def served_by(client: psycopg.Connection[Any]) -> str:
 
 
 def test_there_are_at_least_two(target: Target) -> None:
+    """There are at least two PgPool servers."""
     assert len(target.instances("pgpool")) >= 2
 
 
 def test_every_pgpool_has_a_follower_that_looks_for_the_primary(target: Target) -> None:
-    """PgPool itself would miss the next primary."""
+    """Every PgPool has a working helper that looks for a new primary.
+
+    PgPool itself would miss the next primary.
+    """
     assert Pgpool(target).hanging() == []
 
 
 def test_every_pgpool_sees_every_server(target: Target) -> None:
-    """This includes the standbys: PgPool does not use them, but finds the next primary among them."""
+    """Every PgPool sees every PostgreSQL server.
+
+    This includes the standbys: PgPool does not use them, but finds the next primary among them.
+    """
     servers = target.instances("postgresql")
     for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as asked:
@@ -53,7 +60,10 @@ def test_every_pgpool_sees_every_server(target: Target) -> None:
 
 
 def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
-    """PgPool 4.3 ends all sessions whenever a server that it uses is lost or returns."""
+    """Every PgPool uses only the primary.
+
+    PgPool 4.3 ends all sessions whenever a server that it uses is lost or returns.
+    """
     for instance in deployed(target, "pgpool"):
         used = [node["hostname"] for node in Pgpool(target).nodes(instance) if node["status"] in UP]
         assert [name_at(target.instances("postgresql"), host) for host in used] == [
@@ -62,6 +72,7 @@ def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
 
 
 def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> None:
+    """Every PgPool knows which server is the primary."""
     real = primary_address(target)
     for instance in deployed(target, "pgpool"):
         nodes = Pgpool(target).nodes(instance)
@@ -72,6 +83,7 @@ def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> 
 
 
 def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
+    """Writes through every PgPool reach the primary."""
     real = primary_address(target)
     for instance in deployed(target, "pgpool"):
         table = f"conformance_{secrets.token_hex(4)}"
@@ -84,6 +96,7 @@ def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
 
 
 def test_reads_through_every_pgpool_are_answered_by_the_primary(target: Target) -> None:
+    """Reads through every PgPool are answered by the primary."""
     real = primary_address(target)
     for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
@@ -91,11 +104,13 @@ def test_reads_through_every_pgpool_are_answered_by_the_primary(target: Target) 
 
 
 def test_the_entrance_leads_to_the_primary(target: Target) -> None:
+    """The address that database clients use leads to the primary."""
     with Pgpool(target).client() as client:
         assert served_by(client) == primary_address(target)
 
 
 def test_no_pgpool_lets_anybody_in_without_the_right_password(target: Target) -> None:
+    """Every PgPool refuses a wrong password."""
     for instance in deployed(target, "pgpool"):
         with pytest.raises(psycopg.OperationalError, match="password"):
             psycopg.connect(
@@ -109,14 +124,20 @@ def test_no_pgpool_lets_anybody_in_without_the_right_password(target: Target) ->
 
 
 def test_no_pgpool_decides_on_a_failover(target: Target) -> None:
-    """repmgr promotes standbys; a failover command in PgPool could promote a second one."""
+    """No PgPool can start a failover by itself.
+
+    repmgr promotes standbys; a failover command in PgPool could promote a second one.
+    """
     for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert client.execute("PGPOOL SHOW failover_command").fetchone() == ("",), instance.name
 
 
 def test_a_session_an_administrator_ends_disturbs_no_other(target: Target) -> None:
-    """Such an end (57P01, also after DROP DATABASE with FORCE) does not mean that the primary is down."""
+    """Ending one database session does not disturb another.
+
+    Such an end (57P01, also after DROP DATABASE with FORCE) does not mean that the primary is down.
+    """
     postgresql = Postgresql(target)
     (primary,) = [server for server in postgresql.instances() if server.address == primary_address(target)]
     for instance in deployed(target, "pgpool"):

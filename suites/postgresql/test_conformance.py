@@ -60,11 +60,15 @@ def logged_in(target: Target, instance: Instance, user: str, database: str) -> p
 
 
 def test_every_server_hears_its_repmgrd_and_its_guard(target: Target) -> None:
-    """A hanging one would otherwise be noticed only when a server fails."""
+    """The failover manager and its guard respond on every PostgreSQL server.
+
+    A hanging one would otherwise be noticed only when a server fails.
+    """
     assert Postgresql(target).hanging() == []
 
 
 def test_one_server_is_primary_and_every_other_a_standby(target: Target) -> None:
+    """One PostgreSQL server is the primary, and at least two are standbys."""
     postgresql = Postgresql(target)
     roles = {instance.name: postgresql.role(instance) for instance in postgresql.instances()}
     assert sorted(roles.values()) == ["primary"] + ["standby"] * (len(roles) - 1), roles
@@ -72,11 +76,13 @@ def test_one_server_is_primary_and_every_other_a_standby(target: Target) -> None
 
 
 def test_every_standby_streams(target: Target) -> None:
+    """Every PostgreSQL standby streams from the primary."""
     states = dict(rows(target, primary_of(target), f"SELECT application_name, state FROM pg_stat_replication {NAMED}"))
     assert states == {instance.name: "streaming" for instance in standbys_of(target)}
 
 
 def test_every_standby_counts_for_synchronous_commits_by_name(target: Target) -> None:
+    """Every PostgreSQL standby can confirm a synchronous commit."""
     primary = primary_of(target)
     named = rows(target, primary, "SHOW synchronous_standby_names")[0][0]
     needed = max(1, len(standbys_of(target)) // 2)  # so that every majority has each commit
@@ -87,7 +93,10 @@ def test_every_standby_counts_for_synchronous_commits_by_name(target: Target) ->
 
 
 def test_a_commit_waits_for_a_standby(target: Target) -> None:
-    """An acknowledged commit is already flushed on a standby, for the suite's user and for ZITADEL's."""
+    """A PostgreSQL commit is acknowledged only after a standby has stored it.
+
+    An acknowledged commit is already flushed on a standby, for the suite's user and for ZITADEL's.
+    """
     primary = primary_of(target)
     for user in ("chaos", "zitadel"):
         with logged_in(target, primary, user, user) as client:
@@ -112,7 +121,10 @@ def _scratch(client: psycopg.Connection[Any]) -> str:
 
 
 def test_every_standby_holds_its_slot_and_no_slot_is_left_over(target: Target) -> None:
-    """An unused slot keeps WAL until the disk is full."""
+    """Every PostgreSQL standby uses its replication slot, and no slot is unused.
+
+    An unused slot keeps WAL until the disk is full.
+    """
     slots = rows(
         target,
         primary_of(target),
@@ -125,6 +137,7 @@ def test_every_standby_holds_its_slot_and_no_slot_is_left_over(target: Target) -
 
 
 def test_a_standby_refuses_to_write(target: Target) -> None:
+    """PostgreSQL standbys refuse writes."""
     standbys = standbys_of(target)
     if not standbys:
         does_not_apply("this platform has no standby")
@@ -134,6 +147,7 @@ def test_a_standby_refuses_to_write(target: Target) -> None:
 
 
 def test_roles_have_the_attributes_they_need_and_no_more(target: Target) -> None:
+    """PostgreSQL roles have only the privileges that they need."""
     found = rows(
         target,
         primary_of(target),
@@ -159,6 +173,7 @@ FORBIDDEN_TO_CHAOS = {
 
 @pytest.mark.parametrize("what", FORBIDDEN_TO_CHAOS)
 def test_chaos_may_not(target: Target, what: str) -> None:
+    """Our test user in PostgreSQL may not {what}."""
     postgresql, primary = Postgresql(target), primary_of(target)
     # opens a superuser's session that the role could try to end
     with (
@@ -175,6 +190,7 @@ EVERY_TABLE = b"""SELECT format('%I.%I', schemaname, tablename) FROM pg_tables
 
 @pytest.mark.parametrize("user", ["chaos", "pgpool"])
 def test_zitadels_data_is_closed_to(target: Target, user: str) -> None:
+    """The PostgreSQL user "{user}" cannot read ZITADEL's tables or add to them."""
     with logged_in(target, primary_of(target), user, "zitadel") as client:
         tables = [name for (name,) in client.execute(EVERY_TABLE)]
         assert "eventstore.events2" in tables
@@ -186,7 +202,10 @@ def test_zitadels_data_is_closed_to(target: Target, user: str) -> None:
 
 
 def test_pgpool_sees_replication_and_no_data(target: Target) -> None:
-    """Its role can only read statistics (pg_monitor), which it needs to follow the primary."""
+    """PgPool's database user can see the replication status, but no passwords.
+
+    Its role can only read statistics (pg_monitor), which it needs to follow the primary.
+    """
     with logged_in(target, primary_of(target), "pgpool", "postgres") as client:
         states = client.execute(f"SELECT state FROM pg_stat_replication {NAMED}".encode()).fetchall()
         assert states == [("streaming",)] * len(standbys_of(target))
@@ -198,6 +217,7 @@ def test_pgpool_sees_replication_and_no_data(target: Target) -> None:
     ("user", "password"), [("chaos", "wrong"), ("chaos", None), ("postgres", None), ("nobody", "wrong")]
 )
 def test_no_server_lets_anybody_in_without_the_right_password(target: Target, user: str, password: str | None) -> None:
+    """PostgreSQL refuses a wrong or missing password (user {user}, password {password})."""
     for instance in deployed(target, "postgresql"):
         with pytest.raises(psycopg.OperationalError, match=r"password authentication failed|no password supplied"):
             psycopg.connect(
@@ -212,6 +232,7 @@ def test_no_server_lets_anybody_in_without_the_right_password(target: Target, us
 
 
 def test_passwords_are_stored_as_hashes(target: Target) -> None:
+    """PostgreSQL stores passwords only as hashes."""
     found = rows(
         target,
         primary_of(target),
@@ -222,7 +243,10 @@ def test_passwords_are_stored_as_hashes(target: Target) -> None:
 
 
 def test_no_data_is_thrown_away_by_a_crash(target: Target) -> None:
-    """Durable commits depend on fsync, full_page_writes and synchronous_commit."""
+    """Every PostgreSQL server is set to keep committed data through a crash.
+
+    Durable commits depend on fsync, full_page_writes and synchronous_commit.
+    """
     for instance in deployed(target, "postgresql"):
         settings = dict(
             rows(

@@ -17,8 +17,12 @@ WITHIN_S = 180
 
 
 @pytest.mark.parametrize("kind", ["full", "incr", "copies", "drill"])
-def test_a_backup_is_made_when_somebody_asks(target: Target, kubectl: Kubectl, kind: str) -> None:
+def test_a_backup_is_made_when_somebody_asks(
+    target: Target, kubectl: Kubectl, kind: str, request: pytest.FixtureRequest
+) -> None:
+    """A backup job can be started by hand, and completes."""
     if not target.settings["backup"]["enabled"]:
+        request.node.user_properties.append(("switched_off", "backup.enabled"))
         does_not_apply("backup.enabled is false")
     job = f"backup-{kind}-{secrets.token_hex(3)}"
     kubectl("create", "job", job, f"--from=cronjob/backup-{kind}", "-n", "database")

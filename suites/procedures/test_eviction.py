@@ -67,7 +67,10 @@ def fellows(target: Target, component: str, roles: dict[str, str]) -> Fellows:
 
 @pytest.mark.disturbs
 def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
-    """Evict one pod of each component at the same time; the others may not be evicted until it is back."""
+    """A second pod of a component cannot be evicted until the first is back.
+
+    Evict one pod of each component at the same time; the others may not be evicted until it is back.
+    """
     unserved = set(PORTS) - {one.component for one in SERVED}  # the others are tested with a frozen pod below
     redundant = [component for component in sorted(unserved) if len(target.instances(component)) > 1]
     roles = roles_when_redundant(target)
@@ -121,7 +124,10 @@ def addresses(target: Target, served: Served) -> set[str]:
 
 @pytest.mark.disturbs
 def test_a_pod_that_is_not_ready_leaves_its_service_and_holds_its_fellows(target: Target) -> None:
-    """Freeze one server behind each Service: until it thaws, it gets no requests and no other may be evicted."""
+    """A pod that is not ready gets no requests, and its peers cannot be evicted.
+
+    Freeze one server behind each Service: until it thaws, it gets no requests and no other may be evicted.
+    """
     roles = roles_when_redundant(target)
     everybody = {one: {instance.address for instance in target.instances(one.component)} for one in SERVED}
     assert {one: addresses(target, one) for one in SERVED} == everybody

@@ -19,6 +19,7 @@ PART_OF = "app.kubernetes.io/part-of=blinkchamber-platform"
 
 
 def test_vault_status_says_that_it_is_unsealed(kubectl: Kubectl) -> None:
+    """The command "vault status" shows that Vault is initialised and unsealed."""
     output = kubectl("exec", "-n", "blinkchamber", "vault-0", "--", "vault", "status")
     fields = {line.split()[0]: line.split()[-1] for line in output.splitlines() if len(line.split()) == 2}
     assert fields["Sealed"] == "false"
@@ -26,13 +27,17 @@ def test_vault_status_says_that_it_is_unsealed(kubectl: Kubectl) -> None:
 
 
 def test_get_pods_by_the_platforms_label_shows_every_instance(target: Target, kubectl: Kubectl) -> None:
+    """The command "kubectl get pods" with the platform's label shows every server."""
     output = kubectl("get", "pods", "-A", "-l", PART_OF)
     shown = {line.split()[1] for line in output.splitlines()[1:]}
     assert {instance.name for instance in target.instances()} - shown == set()
 
 
 def test_get_events_shows_the_newest_last(kubectl: Kubectl) -> None:
-    """Events without a last timestamp come first."""
+    """The documented "kubectl get events" shows the newest event last.
+
+    Events without a last timestamp come first.
+    """
     newest = "jsonpath={range .items[*]}{.lastTimestamp}{'\\n'}{end}"
     assert kubectl("get", "events", "-A", "--sort-by=.lastTimestamp").startswith("NAMESPACE")
     lines = kubectl("get", "events", "-A", "--sort-by=.lastTimestamp", "-o", newest).split()
@@ -42,6 +47,7 @@ def test_get_events_shows_the_newest_last(kubectl: Kubectl) -> None:
 
 
 def test_top_pods_shows_every_instance(target: Target, kubectl: Kubectl) -> None:
+    """The command "kubectl top pods" shows every server."""
     done = kubectl.tried("top", "pods", "-A")
     if "Metrics API not available" in done.stderr:
         does_not_apply("this cluster has no metrics server")
@@ -51,11 +57,15 @@ def test_top_pods_shows_every_instance(target: Target, kubectl: Kubectl) -> None
 
 
 def test_logs_of_a_database_server_are_there(kubectl: Kubectl) -> None:
+    """The command "kubectl logs" shows the log of a PostgreSQL server."""
     assert len(kubectl("logs", "-n", "database", "postgresql-ha-postgresql-0").splitlines()) > 5
 
 
 def test_the_sentinels_name_every_master(target: Target, kubectl: Kubectl) -> None:
-    """The document's command has no password (finding 20), so it works only without `redis.sentinel.auth`."""
+    """The command "sentinel masters" lists every Redis set.
+
+    The document's command has no password (finding 20), so it works only without `redis.sentinel.auth`.
+    """
     command = ["redis-cli", "-p", "26379", "sentinel", "masters"]
     if sentinels_have_password(target.settings):
         command = ["/files/ask-sentinel.sh", "5", "localhost", "sentinel masters"]
@@ -65,7 +75,10 @@ def test_the_sentinels_name_every_master(target: Target, kubectl: Kubectl) -> No
 
 
 def test_redis_answers_ping_to_whoever_knows_the_password(kubectl: Kubectl) -> None:
-    """The document's command (finding 20) only gets the answer that a password is required."""
+    """The command "redis-cli ping" works with the password, and is refused without it.
+
+    The document's command (finding 20) only gets the answer that a password is required.
+    """
     written = kubectl.tried("exec", "-n", "database", "redis-master-0", "--", "redis-cli", "ping")
     assert "NOAUTH" in written.stdout + written.stderr
     corrected = ("sh", "-c", "REDISCLI_AUTH=$(cat /secrets/redis-password) redis-cli ping")
@@ -73,7 +86,10 @@ def test_redis_answers_ping_to_whoever_knows_the_password(kubectl: Kubectl) -> N
 
 
 def test_deploy_umbrella_status_says_that_all_is_ready(target: Target) -> None:
-    """Uses the library behind the script, which prints the same."""
+    """The deployment's status shows that every workload is ready.
+
+    Uses the library behind the script, which prints the same.
+    """
     from blinkchamber.cluster.release import Release
 
     release = Release(cluster.as_release(target).api.cluster, lambda _: None)
@@ -92,4 +108,5 @@ NOT_TRIED = {
 
 @pytest.mark.parametrize("command", NOT_TRIED)
 def test_not_tried_here(command: str) -> None:
+    """The documented command "{command}" works."""
     pytest.skip(NOT_TRIED[command])

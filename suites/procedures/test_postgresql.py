@@ -48,7 +48,10 @@ class Server:
 
 
 def test_a_dump_is_restored_row_for_row(target: Target, kubectl: Kubectl) -> None:
-    """Dump as in the document, then restore through the primary's address (finding 15) into a new database."""
+    """The documented PostgreSQL dump is restored through the primary without any difference.
+
+    Dump as in the document, then restore through the primary's address (finding 15) into a new database.
+    """
     roles = roles_when_redundant(target)
     primary = next(i for i in target.instances("postgresql") if roles[i.name] == "primary")
     server, fresh = Server(target, kubectl, primary.name), f"restored_{secrets.token_hex(4)}"
@@ -66,8 +69,12 @@ def test_a_dump_is_restored_row_for_row(target: Target, kubectl: Kubectl) -> Non
     assert sum(int(found.split()[0]) for found in before.values()) > 0, "there was nothing to restore"
 
 
+@pytest.mark.confirms_defect(15)
 def test_the_documents_restore_by_a_standbys_address_is_refused(target: Target, kubectl: Kubectl) -> None:
-    """Finding 15: the name resolves to all servers, and standbys refuse writes."""
+    """Known defect of the design: the documented PostgreSQL restore fails if it reaches a standby.
+
+    Finding 15: the name resolves to all servers, and standbys refuse writes.
+    """
     roles = roles_when_redundant(target)
     standby = next(i for i in target.instances("postgresql") if roles[i.name] == "standby")
     server = Server(target, kubectl, standby.name)

@@ -21,7 +21,10 @@ WITHIN = "--timeout=120s"
 
 @pytest.mark.disturbs
 def test_identity_is_scaled_out_and_in_again(target: Target, kubectl: Kubectl) -> None:
-    """Run `kubectl scale` as in the document, and wait each time until the new number of nodes serves."""
+    """The identity service can be scaled out and in again.
+
+    Run `kubectl scale` as in the document, and wait each time until the new number of nodes serves.
+    """
     before = int(target.settings["zitadel"]["replicaCount"])
     try:
         kubectl("scale", "deployment", "zitadel", "-n", "identity", f"--replicas={before + 1}")
@@ -41,8 +44,12 @@ def endpoints(kubectl: Kubectl) -> int:
     return len(kubectl("get", "endpointslices", "-n", "identity", "-l", selector, "-o", ready).split())
 
 
+@pytest.mark.confirms_defect(13)
 def test_the_documents_upgrade_would_forget_every_other_value(target: Target) -> None:
-    """Finding 13, computed by Helm's dry run on the live release."""
+    """Known defect of the design: the documented Helm upgrade would reset the release's other values.
+
+    Finding 13, computed by Helm's dry run on the live release.
+    """
     context = cluster.as_release(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
     helm = Helm(context, NAMESPACE, chart_names.RELEASE)
@@ -64,7 +71,10 @@ def images(manifest: str) -> set[str]:
 
 @pytest.mark.disturbs
 def test_an_upgrade_keeps_every_other_value_and_a_rollback_takes_it_back(target: Target) -> None:
-    """Use the library behind scripts/deploy-umbrella.sh to add an identity node by a value, then roll back."""
+    """An upgrade with the deployment script keeps all other values, and can be rolled back.
+
+    Use the library behind scripts/deploy-umbrella.sh to add an identity node by a value, then roll back.
+    """
     release = Release(cluster.as_release(target).api.cluster, lambda _: None)
     before = release.chosen_values()
     wanted = int(target.settings["zitadel"]["replicaCount"]) + 1

@@ -110,6 +110,7 @@ def mounted(target: Target, kubectl: Kubectl, storage: dict[str, Any]) -> Iterat
 
 
 def test_data_is_back_after_its_pod_is_lost(mounted: Volume) -> None:
+    """A volume keeps its data when its pod is replaced."""
     written = mounted.write()
     mounted.unmount()
     mounted.mount()
@@ -118,12 +119,14 @@ def test_data_is_back_after_its_pod_is_lost(mounted: Volume) -> None:
 
 
 def test_no_write_waits_long_for_the_disk(mounted: Volume, record_property: Callable[[str, object], None]) -> None:
+    """No write to a volume waits too long for the disk."""
     longest = float(mounted.run("python3", "-c", SYNCED))
     record_property("bound", STALL_S)
     assert longest < STALL_S
 
 
 def test_a_full_volume_refuses_and_keeps_what_it_has(mounted: Volume) -> None:
+    """A full volume refuses more data, and keeps what it has."""
     written = mounted.write()
     size = int(mounted.run("df", "--output=size", "-k", "/data").split()[-1]) // 1024
     if size > 4 * SIZE_MIB:
@@ -133,6 +136,7 @@ def test_a_full_volume_refuses_and_keeps_what_it_has(mounted: Volume) -> None:
 
 
 def test_a_volume_grows_under_its_data(mounted: Volume, storage: dict[str, Any]) -> None:
+    """A volume can be expanded without losing data."""
     if not storage.get("allowVolumeExpansion"):
         does_not_apply(f"class {storage['metadata']['name']} allows no expansion")
     written = mounted.write()
@@ -147,6 +151,7 @@ def test_a_volume_grows_under_its_data(mounted: Volume, storage: dict[str, Any])
 
 
 def test_a_snapshot_has_what_was_there(mounted: Volume, storage: dict[str, Any]) -> None:
+    """A volume's snapshot restores the data as it was."""
     known = mounted.kubectl.tried("get", "volumesnapshotclass", "-o", "json")
     classes = [] if known.code else json.loads(known.stdout)["items"]
     if not any(each["driver"] == storage["provisioner"] for each in classes):
@@ -165,6 +170,7 @@ def test_a_snapshot_has_what_was_there(mounted: Volume, storage: dict[str, Any])
 
 
 def test_longhorn_keeps_three_replicas_on_distinct_nodes(mounted: Volume, storage: dict[str, Any]) -> None:
+    """Longhorn keeps three replicas of a volume on different nodes."""
     if storage["provisioner"] != LONGHORN:
         does_not_apply(f"class {storage['metadata']['name']} is not Longhorn's")
     name = mounted.kubectl("get", "pvc", "data", "-n", mounted.namespace, "-o", "jsonpath={.spec.volumeName}")

@@ -52,7 +52,10 @@ def as_holder(kubectl: Kubectl, where: Where, token: str, *command: str) -> str:
 
 
 def test_kv_get_reads_a_secret_by_its_corrected_path(target: Target, kubectl: Kubectl) -> None:
-    """Finding 8: with the document's path, the request contains `data` twice."""
+    """The command "vault kv get" reads a secret once the documented path is corrected.
+
+    Finding 8: with the document's path, the request contains `data` twice.
+    """
     token = as_application(kubectl)
     command = with_secret("VAULT_TOKEN", "vault", "kv", "get", "secret/data/postgres")
     written = kubectl.tried(*executing(LIVE, command, stdin=True), stdin=token.strip() + "\n")
@@ -62,7 +65,9 @@ def test_kv_get_reads_a_secret_by_its_corrected_path(target: Target, kubectl: Ku
     assert digest(found) == digest(target.secret("zitadel-password"))
 
 
+@pytest.mark.confirms_defect(16)
 def test_operator_init_is_refused_by_a_vault_that_set_itself_up(kubectl: Kubectl) -> None:
+    """Known defect of the design: "vault operator init" is refused in a pod whose Vault set itself up."""
     done = kubectl.tried("exec", "-n", *LIVE, "--", "vault", "operator", "init")
     assert done.code != 0
     assert "already initialized" in done.stderr
@@ -82,7 +87,10 @@ def marked(target: Target, kubectl: Kubectl) -> Iterator[tuple[str, str]]:
 def test_a_snapshot_restores_every_secret_in_a_fresh_vault(
     target: Target, kubectl: Kubectl, marked: tuple[str, str]
 ) -> None:
-    """Finding 16: with `-force`, and with the platform's seal key."""
+    """A snapshot of the running Vault can be restored into a fresh one.
+
+    Finding 16: with `-force`, and with the platform's seal key.
+    """
     path, value = marked
     as_holder(kubectl, LIVE, log_in(kubectl, target, "operator"), "operator", "raft", "snapshot", "save", SNAPSHOT)
     try:
@@ -116,7 +124,10 @@ def leads(answer: dict[str, str]) -> bool:
 def test_a_vault_that_does_not_set_itself_up_is_initialised_and_unsealed_by_hand(
     target: Target, kubectl: Kubectl
 ) -> None:
-    """Run the document's two commands on a Vault without automatic setup and auto-unseal."""
+    """A Vault without automatic setup can be initialised and unsealed by hand.
+
+    Run the document's two commands on a Vault without automatic setup and auto-unseal.
+    """
     with fresh_vault(cluster.as_release(target).api, kubectl, target.settings, unseals_itself=False) as where:
         answer = initialise(kubectl, where)
         assert (len(answer["unseal_keys_b64"]), answer["unseal_threshold"]) == (5, 3)

@@ -57,6 +57,7 @@ def demand(target: Target, *rules: str) -> None:
 
 
 def test_there_are_three_sets_of_at_least_two_servers(target: Target) -> None:
+    """There are at least three Redis sets, each with at least two servers."""
     redis = Redis(target)
     sizes = {number: len(redis.members(number)) for number in sets(target)}
     assert len(sizes) >= 3, sizes
@@ -64,6 +65,7 @@ def test_there_are_three_sets_of_at_least_two_servers(target: Target) -> None:
 
 
 def test_every_set_has_one_master_and_its_replicas_are_online(target: Target) -> None:
+    """Every Redis set has one master, and its replicas are online."""
     for number in sets(target):
         master = master_of(target, number)
         replicas = {i.name for i in Redis(target).members(number) if i != master}
@@ -76,6 +78,7 @@ def test_every_set_has_one_master_and_its_replicas_are_online(target: Target) ->
 
 
 def test_what_a_master_takes_its_replica_has(target: Target) -> None:
+    """A write to a Redis master reaches its replicas."""
     for number in sets(target):
         key, value = f"conformance:{secrets.token_hex(4)}", secrets.token_hex(8)
         master = master_of(target, number)
@@ -88,6 +91,7 @@ def test_what_a_master_takes_its_replica_has(target: Target) -> None:
 
 
 def test_a_replica_refuses_to_write(target: Target) -> None:
+    """Redis replicas refuse writes."""
     for number in sets(target):
         master = master_of(target, number)
         for replica in (i for i in Redis(target).members(number) if i != master):
@@ -96,26 +100,34 @@ def test_a_replica_refuses_to_write(target: Target) -> None:
 
 
 def test_persistence_is_on_and_works_on_every_server(target: Target) -> None:
+    """Every Redis server saves its data to disk."""
     for instance in deployed(target, "redis"):
         assert configured(target, instance, "appendfsync") in ("always", "everysec"), instance.name
     demand(target, "redis-persistence", "redis-saving")
 
 
 def test_a_full_memory_is_an_error_and_never_an_eviction(target: Target) -> None:
+    """Redis is set to refuse writes when its memory is full, and never to evict data."""
     for instance in deployed(target, "redis"):
         assert configured(target, instance, "maxmemory-policy") == "noeviction", instance.name
         assert int(configured(target, instance, "maxmemory")) > 0, instance.name
 
 
 def test_a_master_needs_a_replica_to_write(target: Target) -> None:
-    """Check the live setting, for which the Sentinels' lease counts as a replica. It stops a master that is cut off."""
+    """A Redis master is set to stop accepting writes when it is cut off.
+
+    Check the live setting, for which the Sentinels' lease counts as a replica. It stops a master that is cut off.
+    """
     for instance in deployed(target, "redis"):
         assert int(configured(target, instance, "min-replicas-max-lag")) <= 5, instance.name
     demand(target, "redis-lone-master")
 
 
 def test_every_replica_may_be_promoted(target: Target) -> None:
-    """A replica refuses that while it lacks writes that its master took alone."""
+    """Every Redis replica is ready to be promoted.
+
+    A replica refuses that while it lacks writes that its master took alone.
+    """
     for number in sets(target):
         master = master_of(target, number)
         for replica in (i for i in Redis(target).members(number) if i != master):
@@ -123,6 +135,7 @@ def test_every_replica_may_be_promoted(target: Target) -> None:
 
 
 def test_a_logical_database_sees_nothing_of_another(target: Target) -> None:
+    """The logical databases of a Redis server do not share keys."""
     for number in sets(target):
         master, key = master_of(target, number), f"conformance:{secrets.token_hex(4)}"
         with Redis(target).client(master) as client:
@@ -137,6 +150,7 @@ def test_a_logical_database_sees_nothing_of_another(target: Target) -> None:
 
 
 def test_a_set_sees_nothing_of_another(target: Target) -> None:
+    """The Redis sets do not share keys."""
     key = f"conformance:{secrets.token_hex(4)}"
     first, *others = sets(target)
     if not others:
@@ -149,6 +163,7 @@ def test_a_set_sees_nothing_of_another(target: Target) -> None:
 
 
 def test_no_server_answers_without_the_right_password(target: Target) -> None:
+    """Every Redis server refuses a wrong or missing password."""
     for instance in deployed(target, "redis"):
         for password in (None, "wrong"):
             with (
@@ -161,7 +176,10 @@ def test_no_server_answers_without_the_right_password(target: Target) -> None:
 @pytest.mark.disturbs
 @pytest.mark.only_on("local", "a kubelet restarts ended servers, so a whole set cannot be kept down")
 def test_a_set_without_replica_takes_writes_and_comes_back_from_disk(target: Target) -> None:
-    """Stop both servers of a set, so that all remaining data comes from disk."""
+    """A Redis set accepts writes without its replica, and restores its data from disk after a restart.
+
+    Stop both servers of a set, so that all remaining data comes from disk.
+    """
     redis, key, value = Redis(target), f"conformance:{secrets.token_hex(4)}", secrets.token_hex(8)
     master = master_of(target, DISTURBED)
     members = redis.members(DISTURBED)

@@ -33,7 +33,10 @@ def digest(secret: str) -> str:
 
 
 def test_the_search_itself_finds_every_writing(target: Target) -> None:
-    """A broken search would pass all tests below."""
+    """Our search for leaked secrets finds them in every encoding that it knows.
+
+    A broken search would pass all tests below.
+    """
     secrets = exposure.secret_forms(target)
     assert len(set(secrets.values())) >= 8, sorted(set(secrets.values()))
     for text, name in secrets.items():
@@ -42,6 +45,7 @@ def test_the_search_itself_finds_every_writing(target: Target) -> None:
 
 @pytest.mark.parametrize("component", component_parameters(COMPONENTS))
 def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> None:
+    """No environment variable contains a secret."""
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
@@ -66,7 +70,10 @@ PATH="${{PATH#*:}}" exec "{name}" "$@"
 def test_no_secret_is_in_the_environment_of_what_a_health_check_starts(
     target: Target, component: str, tmp_path: Path
 ) -> None:
-    """Kubelets run these checks every few seconds; here each started program first records its environment."""
+    """Health checks put no secret in an environment variable.
+
+    Kubelets run these checks every few seconds; here each started program first records its environment.
+    """
     seen = tmp_path / "seen"
     with tempfile.TemporaryDirectory(dir=target.state) as shims:  # /tmp may be mounted noexec
         for name in ("redis-cli", "psql", "curl"):
@@ -82,11 +89,13 @@ def test_no_secret_is_in_the_environment_of_what_a_health_check_starts(
 
 @pytest.mark.only_on("local", "every process of the platform is in this machine's process list")
 def test_no_secret_is_in_the_process_list(target: Target) -> None:
+    """No command line in the process list contains a secret."""
     assert exposure.named_in(exposure.arguments(), exposure.secret_forms(target)) == []
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
 def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
+    """No log contains a secret."""
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
@@ -97,6 +106,7 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
 
 
 def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> None:
+    """Identity nodes keep each secret in a private file."""
     for instance in deployed(target, "identity"):
         listing = inside(target, instance, ["sh", "-c", 'stat -c "%n %a" "${VAULT_SECRETS_DIR:-$DATA/secrets}"/*'])
         modes = {line.rsplit("/", 1)[-1].split()[0]: line.split()[-1] for line in listing.splitlines()}
@@ -105,7 +115,10 @@ def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> N
 
 
 def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
-    """ZITADEL does not read the login client's token. It generates one, which reaches Vault after the nodes' start."""
+    """The identity nodes' secret files match what Vault stores.
+
+    ZITADEL does not read the login client's token. It generates one, which reaches Vault after the nodes' start.
+    """
     held, unread = {}, ["login-client-token"] if runs_program(target.settings) else []
     files = [file for file in FROM_VAULT if file not in unread]
     with vault_as(target, "zitadel") as vault:
@@ -121,6 +134,7 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
 
 @pytest.mark.only_on("local", "in a cluster Secrets are mounted by the kubelet")
 def test_every_secret_file_of_an_instance_is_its_own_users_alone(target: Target) -> None:
+    """Every password file can be read only by its owner."""
     for instance in target.instances():
         listing = inside(
             target, instance, ["sh", "-c", 'find "$SECRETS" "$DATA" -type f -perm /077 -name "*password*"']
@@ -130,6 +144,9 @@ def test_every_secret_file_of_an_instance_is_its_own_users_alone(target: Target)
 
 @pytest.mark.parametrize("component", component_parameters(NEEDS))
 def test_each_server_holds_the_secret_it_needs_and_no_other(target: Target, component: str) -> None:
-    """Least privilege among the platform's own servers, checked by the names of their secret files."""
+    """Each server is given only the secret that it needs.
+
+    Least privilege among the platform's own servers, checked by the names of their secret files.
+    """
     for instance in deployed(target, component):
         assert inspect(target, instance).handed == {NEEDS[component]}, instance.name

@@ -36,15 +36,18 @@ def runid(target: Target, instance: Instance) -> str:
 
 
 def test_there_are_at_least_three(target: Target) -> None:
+    """There are at least three Sentinels."""
     assert len(target.instances("sentinel")) >= 3
 
 
 def test_every_sentinel_watches_every_set(target: Target) -> None:
+    """Every Sentinel watches every Redis set."""
     for instance in deployed(target, "sentinel"):
         assert set(Sentinel(target).masters(instance)) == set(sets(target)), instance.name
 
 
 def test_sentinels_know_each_other(target: Target) -> None:
+    """Every Sentinel knows all the others."""
     known = {instance.name: runid(target, instance) for instance in target.instances("sentinel")}
     assert len(set(known.values())) == len(known), "two Sentinels have the same identity"
     for instance in deployed(target, "sentinel"):
@@ -55,6 +58,7 @@ def test_sentinels_know_each_other(target: Target) -> None:
 
 
 def test_sentinels_agree_with_each_other_and_with_the_master_itself(target: Target) -> None:
+    """All Sentinels name the real master of every Redis set."""
     real = {f"set-{n}": [i.name for i in masters] for n, masters in Redis(target).masters().items()}
     for instance in deployed(target, "sentinel"):
         masters = Sentinel(target).masters(instance)
@@ -78,13 +82,17 @@ def called_down(target: Target) -> list[tuple[str, str, str]]:
 
 
 def test_sentinels_call_nothing_down(target: Target) -> None:
-    """Allow for a delay: a replaced server is reported as down until its name resolves to the new address."""
+    """No Sentinel reports a server as down.
+
+    Allow for a delay: a replaced server is reported as down until its name resolves to the new address.
+    """
     with suppress(Timeout):
         until(lambda: not called_down(target), MOMENT_S, "no server is called down")
     assert called_down(target) == []
 
 
 def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
+    """Every Sentinel knows the replicas of every Redis set."""
     redis = Redis(target)
     for instance in deployed(target, "sentinel"):
         for number in redis.sets():
@@ -98,6 +106,7 @@ def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
 
 
 def test_a_majority_is_needed_and_there_is_one(target: Target) -> None:
+    """A Redis failover needs a majority of the Sentinels, and that majority is available."""
     majority = len(target.instances("sentinel")) // 2 + 1
     for instance in deployed(target, "sentinel"):
         masters = Sentinel(target).masters(instance)

@@ -85,6 +85,7 @@ def wrong(files: httpx.Client, written: dict[str, str]) -> list[str]:
 
 
 def test_the_volume_has_three_equal_replicas(target: Target, volume: Volume, files: httpx.Client) -> None:
+    """The volume has three identical replicas."""
     assert volume.states() == {f"replica-{number}": "RW" for number in range(3)}
     written = write(files, 5)
     until_equal(target)
@@ -93,6 +94,7 @@ def test_the_volume_has_three_equal_replicas(target: Target, volume: Volume, fil
 
 @pytest.mark.disturbs
 def test_a_lost_replica_is_rebuilt_while_files_are_written(target: Target, volume: Volume, files: httpx.Client) -> None:
+    """A lost replica of the volume is rebuilt while files are being written."""
     replica = Replica(target).instances()[-1]
     written = write(files, 5)
     target.stop(replica)
@@ -108,6 +110,7 @@ def test_a_lost_replica_is_rebuilt_while_files_are_written(target: Target, volum
 
 
 def test_a_file_is_created_once(files: httpx.Client) -> None:
+    """The file service refuses to create the same file twice."""
     name = f"conformance-{secrets.token_hex(8)}"
     first, second = (files.put(f"/{name}", content=each, headers={"If-None-Match": "*"}) for each in (b"1", b"2"))
     assert (first.status_code, second.status_code) == (201, 412)

@@ -73,28 +73,33 @@ def asked(target: Target, instance: Instance, path: str) -> httpx.Response:
 
 
 def test_one_node_leads_and_every_other_stands_by(target: Target) -> None:
+    """One Vault server leads, and the others stand by."""
     vault = Vault(target)
     roles = {instance.name: vault.role(instance) for instance in vault.instances()}
     assert sorted(roles.values()) == ["leader"] + ["standby"] * (len(roles) - 1), roles
 
 
 def test_there_are_at_least_three_nodes(target: Target) -> None:
+    """There are at least three Vault servers."""
     assert len(target.instances("vault")) >= 3
 
 
 def test_every_node_is_initialised_and_unsealed(target: Target) -> None:
+    """Every Vault server is initialised and unsealed."""
     for instance in deployed(target, "vault"):
         state = asked(target, instance, "sys/seal-status").json()
         assert (state["initialized"], state["sealed"]) == (True, False), instance.name
 
 
 def test_every_node_names_the_same_leader(target: Target) -> None:
+    """All Vault servers name the same leader."""
     named = {i.name: asked(target, i, "sys/leader").json()["leader_address"] for i in target.instances("vault")}
     assert len(set(named.values())) == 1, named
     assert all(named.values()), named
 
 
 def test_every_node_has_joined_and_votes(target: Target) -> None:
+    """Every Vault server has joined the cluster and can vote."""
     with vault_as(target, "chaos") as vault:
         servers = vault.ask("GET", "sys/storage/raft/configuration").json()["data"]["config"]["servers"]
     voters = {server["node_id"] for server in servers if server["voter"]}
@@ -102,6 +107,7 @@ def test_every_node_has_joined_and_votes(target: Target) -> None:
 
 
 def test_the_quorum_outlives_one_node(target: Target) -> None:
+    """Vault can lose one server and keep its quorum."""
     with vault_as(target, "chaos") as vault:
         state = vault.ask("GET", "sys/storage/raft/autopilot/state").json()["data"]
     assert state["healthy"], state["servers"]
@@ -109,6 +115,8 @@ def test_the_quorum_outlives_one_node(target: Target) -> None:
 
 
 def test_every_standby_applies_the_log_of_the_leader(target: Target) -> None:
+    """Every Vault standby keeps up with the leader."""
+
     def applied(instance: Instance) -> int:
         return int(asked(target, instance, "sys/leader").json()["raft_applied_index"])
 
@@ -117,6 +125,7 @@ def test_every_standby_applies_the_log_of_the_leader(target: Target) -> None:
 
 
 def test_what_the_leader_acknowledged_is_on_every_standby(target: Target) -> None:
+    """A secret that Vault has acknowledged can be read on every standby."""
     if is_hashicorp(target.settings):
         does_not_apply("the standbys of HashiCorp Vault cannot be read: the leader answers for them")
     path, value = f"secret/data/chaos/conformance-{secrets.token_hex(4)}", secrets.token_hex(8)
@@ -136,6 +145,7 @@ def _read(target: Target, instance: Instance, path: str) -> str:
 
 @pytest.mark.parametrize(("method", "path"), DENIED_TO_CHAOS, ids=lambda part: part)
 def test_the_policy_chaos_denies(target: Target, method: str, path: str) -> None:
+    """Vault denies our test role the request {method} {path}."""
     body = {"server_id": "nobody"} if path.endswith("remove-peer") else {"data": {"value": "x"}}
     with vault_as(target, "chaos") as vault:
         answer = vault.ask(method, path, body if method == "POST" else None)
@@ -144,6 +154,7 @@ def test_the_policy_chaos_denies(target: Target, method: str, path: str) -> None
 
 @pytest.mark.parametrize(("method", "path"), DENIED_TO_ZITADEL, ids=lambda part: part)
 def test_the_policies_of_zitadel_deny(target: Target, method: str, path: str) -> None:
+    """Vault denies ZITADEL the request {method} {path}."""
     with vault_as(target, "zitadel") as vault:
         answer = vault.ask(method, path, {"data": {"value": "x"}} if method == "POST" else None)
     assert answer.status_code == 403, f"answered {answer.status_code}"
@@ -151,7 +162,10 @@ def test_the_policies_of_zitadel_deny(target: Target, method: str, path: str) ->
 
 @pytest.mark.parametrize("path", ["sys/step-down", "sys/seal", "auth/token/create-orphan", "sys/raw/core"])
 def test_no_role_may_what_would_harm_to_try(target: Target, path: str) -> None:
-    """Query Vault for the token's capabilities on the path, because trying it would do harm."""
+    """Neither ZITADEL nor our test role may use Vault's dangerous endpoint {path}.
+
+    Query Vault for the token's capabilities on the path, because trying it would do harm.
+    """
     for role in ("chaos", "zitadel"):
         with vault_as(target, role) as vault:
             answer = vault.ask("POST", "sys/capabilities-self", {"paths": [path]}).json()["data"]
@@ -160,12 +174,14 @@ def test_no_role_may_what_would_harm_to_try(target: Target, path: str) -> None:
 
 @pytest.mark.parametrize("path", ["secret/data/zitadel/masterkey", "secret/data/chaos/x", "sys/mounts"])
 def test_nobody_reads_without_a_token(target: Target, path: str) -> None:
+    """Vault refuses to show {path} without a token."""
     with vault_as(target) as vault:
         assert vault.ask("GET", path).status_code == 403
 
 
 @pytest.mark.parametrize("path", ["zitadel/masterkey", "zitadel/login-client", "postgres/zitadel", "redis/cache"])
 def test_zitadel_reads_its_own_secrets(target: Target, path: str) -> None:
+    """ZITADEL can read its secret {path} in Vault."""
     with vault_as(target, "zitadel") as vault:
         answer = vault.ask("GET", f"secret/data/{path}")
     assert answer.status_code == 200
@@ -174,6 +190,7 @@ def test_zitadel_reads_its_own_secrets(target: Target, path: str) -> None:
 
 @pytest.mark.parametrize(("method", "path"), DENIED_TO_OPERATOR, ids=lambda part: part)
 def test_the_policy_operator_denies(target: Target, method: str, path: str) -> None:
+    """Vault denies the operator the request {method} {path}."""
     body = {"server_id": "nobody"} if path.endswith("remove-peer") else {"data": {"value": "x"}}
     with vault_as(target, "operator") as vault:
         answer = vault.ask(method, path, body if method == "POST" else None)
@@ -181,6 +198,7 @@ def test_the_policy_operator_denies(target: Target, method: str, path: str) -> N
 
 
 def test_the_operator_may_back_up(target: Target) -> None:
+    """The operator can take a snapshot of Vault."""
     with vault_as(target, "operator") as vault:
         answer = vault.ask("GET", "sys/storage/raft/snapshot")
     assert answer.status_code == 200, f"answered {answer.status_code}"
@@ -188,14 +206,20 @@ def test_the_operator_may_back_up(target: Target) -> None:
 
 
 def test_the_operator_may_have_the_leader_step_down(target: Target) -> None:
-    """Only query the permission, because a real step-down would change the leader."""
+    """The operator may ask Vault's leader to step down.
+
+    Only query the permission, because a real step-down would change the leader.
+    """
     with vault_as(target, "operator") as vault:
         answer = vault.ask("POST", "sys/capabilities-self", {"paths": ["sys/step-down"]})
     assert sorted(answer.raise_for_status().json()["data"]["sys/step-down"]) == ["sudo", "update"]
 
 
 def test_a_root_token_needs_the_operator_and_the_shares(target: Target) -> None:
-    """Generating one is refused without a token; the operator may see that no generation is in progress."""
+    """A new Vault root token needs an operator's token and three key shares.
+
+    Generating one is refused without a token; the operator may see that no generation is in progress.
+    """
     attempt = "sys/generate-root/attempt" if is_hashicorp(target.settings) else "sys/generate-root-token/attempt"
     with vault_as(target) as nobody:
         assert nobody.ask("GET", attempt).status_code == 403
@@ -207,6 +231,7 @@ def test_a_root_token_needs_the_operator_and_the_shares(target: Target) -> None:
 
 
 def test_a_wrong_secret_id_is_refused(target: Target) -> None:
+    """Vault refuses an AppRole login with a wrong secret id."""
     given = {"role_id": target.secret("chaos-role-id"), "secret_id": "00000000-0000-0000-0000-000000000000"}
     with vault_as(target) as vault:
         answer = vault.ask("POST", "auth/approle/login", given)
@@ -214,7 +239,10 @@ def test_a_wrong_secret_id_is_refused(target: Target) -> None:
 
 
 def test_the_root_token_is_gone(target: Target) -> None:
-    """At its end, the setup revokes the root token and removes it from the stored output of `operator init`."""
+    """Vault's root token is not kept after the setup.
+
+    At its end, the setup revokes the root token and removes it from the stored output of `operator init`.
+    """
     kept = secret_contents(target)
     assert "root_token" not in json.loads(kept["init.json"])
     assert "token-header" not in kept
@@ -224,6 +252,7 @@ AUDIT_LOGS = ("audit.log", "audit-spare.log")
 
 
 def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> None:
+    """Vault's audit log records requests, but no secret values."""
     path, value = f"secret/data/chaos/audited-{secrets.token_hex(4)}", secrets.token_hex(12)
     with vault_as(target, "chaos") as vault:
         assert vault.ask("POST", path, {"data": {"value": value}}).status_code == 200
@@ -237,17 +266,20 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
 
 
 def test_the_audit_log_is_private(target: Target) -> None:
+    """Vault's audit logs can be read only by their owner."""
     for instance in deployed(target, "vault"):
         modes = inside(target, instance, ["sh", "-c", f'cd "$DATA" && stat -Lc %a {" ".join(AUDIT_LOGS)}'])
         assert modes.split() == ["600", "600"], instance.name
 
 
 def test_every_node_shows_a_certificate_of_the_platforms_ca(target: Target) -> None:
+    """Every Vault server has a certificate from the platform's CA."""
     for instance in deployed(target, "vault"):
         assert asked(target, instance, "sys/health?standbyok=true").status_code == 200, instance.name
 
 
 def test_plain_http_is_refused_by_every_node(target: Target) -> None:
+    """Every Vault server refuses plain HTTP."""
     for instance in deployed(target, "vault"):
         with https.plain(instance.address, instance.port) as client:
             answer = client.get("/v1/sys/health")
@@ -255,6 +287,7 @@ def test_plain_http_is_refused_by_every_node(target: Target) -> None:
 
 
 def test_old_tls_is_refused_by_every_node(target: Target) -> None:
+    """Every Vault server refuses TLS 1.1, and accepts TLS 1.2."""
     assert can_speak(ssl.TLSVersion.TLSv1_1), "this client does not support TLS 1.1, so its failure would prove nothing"
     for instance in deployed(target, "vault"):
         assert version(instance.address, instance.port, ssl.TLSVersion.TLSv1_1) == "", instance.name

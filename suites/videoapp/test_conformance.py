@@ -62,6 +62,7 @@ def state(person: Person, name: str) -> str:
 
 
 def test_a_person_logs_in_uploads_a_film_and_plays_it(person: Person, name: str) -> None:
+    """A user can log in, upload a video and play it."""
     source = FILM + box(name)
     title = "<b>Ärger & 'Spaß'</b>"
     upload(person, name, [source[:3000], source[3000:]], title)
@@ -77,6 +78,7 @@ def test_a_person_logs_in_uploads_a_film_and_plays_it(person: Person, name: str)
 
 
 def test_its_owner_is_told_by_one_mail_when_it_is_ready(target: Target, person: Person, name: str) -> None:
+    """A user gets one mail when their video is ready."""
     if not (fronts := target.instances("mailfront")):
         does_not_apply("no mail is deployed")
     upload(person, name, [FILM + box(name)], "Grüße\r\nBcc: everybody@blinkchamber.test")
@@ -92,6 +94,7 @@ def test_its_owner_is_told_by_one_mail_when_it_is_ready(target: Target, person: 
 
 
 def test_an_upload_goes_on_where_it_stood_at_the_other_instance(person: Person, name: str, videoapp: Videoapp) -> None:
+    """An upload can be continued on another server."""
     source = FILM + box(name)
     person.app.put(f"/api/films/{name}", json={"title": "two halves", "chunks": 2}).raise_for_status()
     cookie = {"Cookie": "; ".join(f"{key}={value}" for key, value in person.app.cookies.items())}
@@ -106,6 +109,7 @@ def test_an_upload_goes_on_where_it_stood_at_the_other_instance(person: Person, 
 
 
 def test_what_is_sent_twice_is_there_once(person: Person, name: str) -> None:
+    """A video that is uploaded twice is stored once."""
     chunks = [FILM, box(name)]
     for _ in range(2):
         upload(person, name, chunks)
@@ -118,12 +122,14 @@ def test_what_is_sent_twice_is_there_once(person: Person, name: str) -> None:
 
 
 def test_what_is_no_film_is_refused_and_holds_up_nobody(person: Person, name: str) -> None:
+    """An upload that is not a video is rejected."""
     upload(person, name, [b"#EXTM3U\n#EXTINF:1,\nfile:///etc/passwd\n"])
     until(lambda: state(person, name) == "unusable", READY_S, "it is refused", every=0.3)
     assert person.app.get(f"/api/films/{name}/video").status_code == 404
 
 
 def test_nobody_sees_another_persons_film(target: Target, person: Person, name: str) -> None:
+    """A user cannot see another user's videos."""
     upload(person, name, [b"mine"])
     with Person(target) as other:
         other.log_in("user-2@blinkchamber.test", target.secret("user-password"))
@@ -133,6 +139,7 @@ def test_nobody_sees_another_persons_film(target: Target, person: Person, name: 
 
 
 def test_without_a_login_there_is_nothing(target: Target, videoapp: Videoapp) -> None:
+    """The video application refuses requests without a valid login."""
     with videoapp.client() as client:
         assert client.get("/api/films").status_code == 401
         assert client.get("/api/films", headers={"Authorization": "Bearer nonsense"}).status_code == 401

@@ -23,6 +23,7 @@ def videoapp(target: Target) -> Videoapp:
 
 @pytest.mark.skipif(not PROGRAM, reason="no chromium is installed here (scripts/install-packages.sh chromium)")
 def test_a_person_uploads_a_film_and_sees_it_play(target: Target, videoapp: Videoapp, tmp_path: Path) -> None:
+    """A user can upload a video and play it in a real browser."""
     assert videoapp.instances()
     title = f"<i>{secrets.token_hex(4)}.mp4"
     source = tmp_path / title

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.verdict_list import by_pytest, sentence
+from blinkchamber.conformance.verdict_list import by_pytest
 
 SUITE = """
 import os
@@ -29,6 +29,7 @@ def unclean():
 
 def test_every_node_votes(): pass
 def test_every_redis_master_writes(record_property):
+    record_property("sentence", "Every Redis master accepts writes")
     record_property("measured", 12.5)
     record_property("bound", 20)
     record_property("unit", "ms")
@@ -38,6 +39,10 @@ def test_asked(broken): pass
 def test_left(unclean): pass
 @pytest.mark.parametrize("path", ["sys/seal"])
 def test_the_policy_denies(path): pytest.skip("no vault here")
+def test_12_shows(record_property): record_property("confirms_defect", 12)
+def test_encrypts(record_property):
+    record_property("switched_off", "tls.everywhere")
+    pytest.skip("does not apply: no TLS")
 def test_tells_a_secret(): assert False, "it is hunter2hunter2hunter2"
 @pytest.mark.skipif("PYTEST_XDIST_WORKER" not in os.environ, reason="only a worker may die")
 def test_dies(): os._exit(9)
@@ -97,7 +102,7 @@ def test_no_secret_is_shown(found: dict[str, dict[str, Any]]) -> None:
 def test_a_measured_value_is_shown_with_its_bound(found: dict[str, dict[str, Any]]) -> None:
     one = found["vault/every-redis-master-writes"]
     assert (one["bound"], one["unit"], one["measured"]["max"], one["measured"]["n"]) == (20, "ms", 12.5, 1)
-    assert one["sentence"] == "Every Redis master writes"
+    assert one["sentence"] == "Every Redis master accepts writes"
     assert (one["component"], one["experiment"]) == ("vault", "conformance")
 
 
@@ -120,7 +125,15 @@ def test_a_shell_passes_the_repeated_tests_name_on_unchanged() -> None:
     assert by_pytest("a.py::test_it[vault-${POD_NAME} first]") == "pytest 'a.py::test_it[vault-${POD_NAME} first]'"
 
 
-def test_names_become_sentences() -> None:
-    assert sentence("test_old_tls_is_refused[TLSv1.1]") == "Old TLS is refused (TLSv1.1)"
-    assert sentence("test_12_vault_speaks_tls") == "Finding 12: Vault speaks TLS"
-    assert sentence("TestX::test_pgpool_sees_replication") == "PgPool sees replication"
+def test_a_test_without_a_sentence_is_shown_by_its_name(found: dict[str, dict[str, Any]]) -> None:
+    assert found["vault/the-policy-denies[sys/seal]"]["sentence"] == "The policy denies"
+
+
+def test_a_confirmed_defect_and_a_protection_that_is_off_are_facts(found: dict[str, dict[str, Any]]) -> None:
+    def facts(promise: str) -> list[tuple[str, str]]:
+        return [(fact["what"], fact["detail"]) for fact in found[promise]["facts"]]
+
+    assert (found["vault/12-shows"]["verdict"], facts("vault/12-shows")) == ("pass", [("confirms_defect", "12")])
+    assert found["vault/encrypts"]["verdict"] == "not run"
+    assert facts("vault/encrypts") == [("does_not_apply", "no TLS"), ("switched_off", "tls.everywhere")]
+    assert facts("vault/every-node-votes") == []

@@ -1,8 +1,11 @@
-"""A pytest plugin that turns each conformance test into a verdict; a test without a report is unknown."""
+"""A pytest plugin that turns each conformance test into a verdict; a test without a report is unknown.
+
+A verdict's id comes from its test's name. Its sentence and figures come from the test's user properties, which reach
+this process from xdist's workers too.
+"""
 
 from __future__ import annotations
 
-import re
 import shlex
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -11,19 +14,21 @@ import pytest
 
 from blinkchamber.conformance.exposure import DOES_NOT_APPLY, named_in
 from blinkchamber.conformance.timing import NOT_TIMED
-from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 
 ONLY_AGAIN = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
-NAMES = {
-    "apis": "APIs", "ca": "CA", "hpa": "HPA", "json": "JSON", "noreplicas": "NOREPLICAS", "oidc": "OIDC",
-    "pdb": "PDB", "pgpool": "PgPool", "pkce": "PKCE", "postgresql": "PostgreSQL", "raft": "Raft", "redis": "Redis",
-    "rest": "REST", "sdk": "SDK", "sentinel": "Sentinel", "sentinels": "Sentinels", "sql": "SQL", "tls": "TLS",
-    "vault": "Vault", "vaults": "Vault's", "zitadel": "ZITADEL", "zitadels": "ZITADEL's",
-}  # fmt: skip
-"""The usual spelling of words in test names."""
+
+
+class AboutTest(Wording):
+    """Kinds of facts that only conformance tests have. Each comes from the user property of its name in lower case."""
+
+    CONFIRMS_DEFECT = "finding {detail} in docs/findings.md"
+    """If the test passes, it has shown a known defect of the design."""
+    SWITCHED_OFF = "{detail} is off"
+    """The test was skipped, because this value of the chart has turned a protection off."""
 
 
 class VerdictList:
@@ -72,11 +77,13 @@ def _verdict(
     if word == "pass" and any(report.outcome == "rerun" for report in reports):
         what = What.SECOND_ATTEMPT
     why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(properties.get("found", "")), secrets)
+    facts = [Fact(what, detail=why)] if why else []
+    facts += [Fact(kind, detail=str(properties[key])) for kind in AboutTest if (key := kind.name.lower()) in properties]
     measured = properties.get("measured")
     return Verdict(
         experiment=SUITES,
         promise=f"{path.split('/')[-2]}/{name.split('::')[-1].removeprefix('test_').replace('_', '-')}",
-        sentence=sentence(name),
+        sentence=properties.get("sentence") or _name_in_words(name),
         component=str(properties.get("component") or path.split("/")[-2]),
         bound=properties.get("bound"),
         configured_bound=None,
@@ -87,7 +94,7 @@ def _verdict(
         evidence=[CONFORMANCE],
         reproduce=command(test.partition("@")[0]),
         seconds=round(sum(report.duration for report in reports), 3),
-        facts=[Fact(what, detail=why).stored()] if why else [],
+        facts=[fact.stored() for fact in facts],
     )
 
 
@@ -121,11 +128,6 @@ def _redacted(text: str, secrets: dict[bytes, str]) -> str:
     return f"the message holds a secret ({', '.join(names)}) and is omitted" if names else text
 
 
-def sentence(name: str) -> str:
-    """Return a test's name as a sentence: `test_every_node_votes[vault-0]` becomes `Every node votes (vault-0)`."""
-    bare, _, parameter = name.split("::")[-1].partition("[")
-    words = [NAMES.get(word, word) for word in bare.removeprefix("test_").split("_")]
-    if words[0].isdigit():
-        words[0] = f"finding {words[0]}:"
-    text = re.sub(r"^[a-z]", lambda first: first[0].upper(), " ".join(words))
-    return f"{text} ({parameter.removesuffix(']')})" if parameter else text
+def _name_in_words(name: str) -> str:
+    """Return the sentence of a test that reported none: `test_every_node_votes[vault-0]` gives `Every node votes`."""
+    return name.partition("[")[0].split("::")[-1].removeprefix("test_").replace("_", " ").capitalize()

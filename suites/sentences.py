@@ -1,0 +1,39 @@
+"""Turns a test's docstring into the sentence that the report shows for it.
+
+The sentence is the docstring's first line. A parametrised test may name its parameters in braces, or `{case}` for the
+number of the case. Otherwise, the case follows in parentheses.
+"""
+
+from __future__ import annotations
+
+import inspect
+
+import pytest
+
+from chaosblink import components
+
+NAME_A_COMPONENT = ("backend", "component", "server", "store")
+"""The parameters whose values are shown as titles: `PostgreSQL` for `postgresql`."""
+LONGEST_VALUE = 56
+
+
+def sentence_of(test: pytest.Function) -> str:
+    """Return the sentence of one case of a test, without a full stop; empty if the test has no docstring."""
+    line = (inspect.getdoc(test.function) or "").partition("\n")[0].removesuffix(".")
+    if not line or not hasattr(test, "callspec"):
+        return line
+    case = test.callspec
+    values = {name: _shown(name, value) for name, value in case.params.items()}
+    if "{" in line:
+        return line.format(case=max(case.indices.values()) + 1, **values)
+    return f"{line} ({', '.join(values.values())})"
+
+
+def _shown(parameter: str, value: object) -> str:
+    if parameter in NAME_A_COMPONENT and isinstance(value, str) and value in components.KNOWN:
+        return components.KNOWN[value].title
+    if isinstance(value, dict):
+        text = ", ".join(f"{key}={each}" if each else f"no {key}" for key, each in value.items())
+    else:
+        text = str(getattr(value, "name", value))  # the member of an enumeration has a name
+    return text if len(text) <= LONGEST_VALUE else f"{text[: LONGEST_VALUE // 2]}…"
