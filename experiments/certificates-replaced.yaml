@@ -1,4 +1,4 @@
-title: Every certificate is replaced, and the CA with them
+title: The CA and every certificate are replaced
 description: >-
   The server that renews certificates switches to another CA: first every server trusts both CAs, then each gets a
   certificate from the new one, and finally the old one is no longer trusted. No server restarts, and no client may

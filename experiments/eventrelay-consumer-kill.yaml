@@ -1,4 +1,4 @@
-title: A consumer of events is killed in the middle of a batch
+title: An event consumer is killed in the middle of a batch
 description: >-
   SIGKILL for the consumer in the middle of a batch: it has taken the events from their list and begun the work, but not
   committed it. The batch is still in the processing list, and the restarted consumer begins with it. Each event must

@@ -1,4 +1,4 @@
-title: A PostgreSQL standby comes back empty after the primary
+title: A PostgreSQL standby returns with an empty disk after the primary has restarted
 description: >-
   The primary and a standby are down, and the disk of the standby is replaced. The primary starts first, and the empty
   server 5 s later: it has to copy the server that leads by then.

@@ -1,4 +1,4 @@
-title: A PostgreSQL standby comes back empty while the primary is down
+title: A PostgreSQL standby returns with an empty disk while the primary is down
 description: >-
   The primary is down for 10 s and the disk of a standby is replaced meanwhile. One standby alone is no majority, so
   none is promoted. The primary comes back, checks that no other server leads, and gives the empty standby a copy.

@@ -1,4 +1,4 @@
-title: A PostgreSQL standby is down while half of monitoring is dead
+title: A PostgreSQL standby and half of the monitoring are down
 description: >-
   One Prometheus and one Alertmanager are killed and stay down, then a standby is killed too. The alert must still reach
   its receiver, and only once: each Prometheus and each Alertmanager can do all the work alone.

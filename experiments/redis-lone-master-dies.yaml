@@ -1,4 +1,4 @@
-title: A lone Redis master dies, and the old one returns first
+title: A new Redis master dies without a replica, and the old master returns first
 description: >-
   SIGKILL for the master of one set, which stays down. Its successor takes writes alone for 10 s, and is killed too. Then
   the old master returns, which has missed those writes. It must refuse the Sentinels' promotion, so the set takes no

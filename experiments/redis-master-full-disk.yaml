@@ -1,4 +1,4 @@
-title: The disk of the master of a Redis set is full
+title: A Redis master's disk is full
 description: >-
   Every write of the master to its data files fails. Its replica must take over, and the old master must rejoin when
   there is space again.

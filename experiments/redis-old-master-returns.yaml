@@ -1,4 +1,4 @@
-title: An old Redis master returns from a partition after the lone master died
+title: A cut-off Redis master returns after its successor has died
 description: >-
   The master of one set is cut off for a minute, longer than the Sentinels try to demote it. Its successor takes writes
   alone, and is killed. Then the partition ends, and the old master still says that it leads. It must take no writes, and

@@ -1,4 +1,4 @@
-title: A Redis replica comes back empty after its master
+title: A Redis replica returns with an empty disk after its master has restarted
 description: >-
   Both servers of one set are down, and the disk of the replica is replaced. The master starts first, and the empty
   replica 5 s later: it has to copy the master, and must not replace it.

@@ -1,4 +1,4 @@
-title: A Redis replica comes back empty while its master is down
+title: A Redis replica returns with an empty disk while its master is down
 description: >-
   The master of one set is down for 10 s and the disk of its replica is replaced meanwhile. A Sentinel that promoted
   the empty replica would lose the whole set, since the master would copy it: writes wait for the master.

@@ -1,4 +1,4 @@
-title: The new Vault leader is killed before the old one votes again
+title: The new Vault leader is killed before the old one has rejoined
 description: >-
   SIGKILL for the leader and, as soon as another node says that it leads, SIGKILL for that one too: the second fault
   hits during the recovery from the first. The remaining node and the first victim, once it is back, elect a leader

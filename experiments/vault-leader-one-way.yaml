@@ -1,4 +1,4 @@
-title: The Vault leader can send but not receive
+title: The Vault leader can send packets, but receives none
 description: >-
   All packets to the leader are dropped, while its own still arrive. It gets no replies and must step down, and must not
   keep the other two from electing a leader.

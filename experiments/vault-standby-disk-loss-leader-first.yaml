@@ -1,4 +1,4 @@
-title: A Vault standby comes back empty after the leader
+title: A Vault standby returns with an empty disk after the leader has restarted
 description: >-
   The leader and a standby are down, and the disk of the standby is replaced. The leader starts first, which makes a
   majority that has the data, and the empty server joins 5 s later.

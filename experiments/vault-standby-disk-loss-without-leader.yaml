@@ -1,4 +1,4 @@
-title: A Vault standby comes back empty while the leader is down
+title: A Vault standby returns with an empty disk while the leader is down
 description: >-
   The leader is down for 10 s and the disk of a standby is replaced meanwhile, so one server alone has the data. It
   cannot become the leader alone, and an empty server must not: writes wait for the old leader.

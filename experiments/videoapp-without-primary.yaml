@@ -1,4 +1,4 @@
-title: People upload films while the PostgreSQL primary dies
+title: The PostgreSQL primary is killed while users upload videos
 description: >-
   SIGKILL for the primary in which the application keeps its state. Uploads fail until another server leads and the
   application's pool has dropped its dead connections. The application is not restarted, and every acknowledged upload

@@ -208,7 +208,8 @@ promises:
     source: "Vault: Raft storage; PostgreSQL: streaming replication; Redis: replication, persistent volumes"
 
   - id: redis-plain-loss-is-bounded
-    sentence: When a Redis master is killed, only writes without WAIT from the last {bound} are lost
+    sentence: A killed Redis master loses at most its last {bound} of writes, and none that a replica confirmed
+    case_name: When a Redis master is killed, only writes without WAIT from the last 1 s are lost
     applies_to: {tags: [leader-killed], components: [redis]}
     checker: plain_loss
     arguments: {copies: {redis: 2}}
@@ -218,7 +219,8 @@ promises:
 
   - id: redis-plain-loss-in-a-freeze
     like: redis-plain-loss-is-bounded
-    sentence: When a Redis master is frozen, only writes without WAIT that were sent within {bound} of that are lost
+    sentence: When its master freezes, Redis may lose only unreplicated writes sent within {bound} of that
+    case_name: When a Redis master is frozen, only writes without WAIT that were sent within 6 s of that are lost
     applies_to: {methods: [freeze], components: [redis]}
     bound: 6000
     reason: >-
@@ -227,7 +229,10 @@ promises:
 
   - id: redis-plain-loss-at-a-stage
     like: redis-plain-loss-is-bounded
-    sentence: When a Redis master returns during its failover, only writes without WAIT within {bound} of its absence are lost
+    sentence: >-
+      If its master returns during a failover, Redis may lose only unreplicated writes sent within {bound} of the fault
+    case_name: >-
+      When a Redis master returns during its failover, only writes without WAIT within 4 s of its absence are lost
     applies_to: {tags: [ended-at-a-stage], components: [redis]}
     arguments: {copies: {redis: 2}, ends: true}
     bound: 4000
@@ -235,7 +240,8 @@ promises:
 
   - id: redis-plain-loss-after-two
     like: redis-plain-loss-is-bounded
-    sentence: When a second server dies, only Redis writes without WAIT from the last {bound} before a kill are lost
+    sentence: If a second server dies, Redis may lose only unreplicated writes from the last {bound} before a kill
+    case_name: When a second server dies, only Redis writes without WAIT from the last 2 s before a kill are lost
     applies_to: {tags: [second-at-a-stage, lone-leader-dies], components: [redis]}
     bound: 2000
     reason: >-
@@ -244,7 +250,8 @@ promises:
 
   - id: redis-writes-back-with-the-lone-master
     like: writes-back-after-its-end
-    sentence: A Redis set accepts writes again within {bound} after its lone master has returned
+    sentence: A Redis set accepts writes again within {bound} after the master that ran without a replica returns
+    case_name: A Redis set accepts writes again within 15 s after its lone master has returned
     applies_to: {tags: [lone-leader-dies], components: [redis]}
     bound: 15000
     reason: >-
@@ -404,7 +411,10 @@ promises:
 
   - id: redis-plain-loss-after-lag
     like: redis-plain-loss-is-bounded
-    sentence: When a Redis master is killed after lag, only writes without WAIT within {bound} of the lag or the kill are lost
+    sentence: >-
+      If replication lags and its master is killed, Redis may lose only unreplicated writes sent within {bound} of either
+    case_name: >-
+      When a Redis master is killed after lag, only writes without WAIT within 1 s of the lag or the kill are lost
     applies_to: {methods: [lag-kill], components: [redis]}
 
   # A server keeps running with a bad link, disk or clock
@@ -468,7 +478,8 @@ promises:
   # A storm
   - id: storm-loses-nothing-in-vault
     like: nothing-acknowledged-is-lost
-    sentence: Vault loses no acknowledged write in a storm
+    sentence: Vault loses no acknowledged write in a storm of faults
+    case_name: Vault loses no acknowledged write in a storm
     component: vault
     applies_to: {tags: [storm]}
     arguments: {stores: vault, copies: {vault: 3}}
@@ -476,12 +487,15 @@ promises:
 
   - id: storm-loses-nothing-in-postgresql
     like: storm-loses-nothing-in-vault
-    sentence: PostgreSQL loses no acknowledged write in a storm
+    sentence: PostgreSQL loses no acknowledged write in a storm of faults
+    case_name: PostgreSQL loses no acknowledged write in a storm
     component: postgresql
     arguments: {stores: postgresql, copies: {postgresql: 3}}
 
   - id: redis-loss-is-bounded-in-a-storm
-    sentence: In a storm, Redis loses only writes without WAIT that were sent within {bound} of a fault's start or end
+    sentence: >-
+      In a storm of faults, Redis may lose only unreplicated writes sent within {bound} of a fault's start or end
+    case_name: In a storm, Redis loses only writes without WAIT that were sent within 6 s of a fault's start or end
     component: redis
     applies_to: {tags: [storm]}
     checker: storm_loss
@@ -505,7 +519,7 @@ promises:
 
   # Monitoring
   - id: backups-bring-back
-    sentence: A backup restores every write acknowledged before it exactly once, and no refused write
+    sentence: A backup restores every write that was acknowledged before it, with no duplicates and no refused writes
     case_name: All that was acknowledged before a backup comes back from it, nothing refused and nothing twice
     applies_to: {tags: [backup], components: [backup]}
     checker: restored
@@ -595,7 +609,9 @@ promises:
     source: "ZITADEL: Redis cache for sessions and frequent queries"
 
   - id: zitadel-uses-its-cache
-    sentence: ZITADEL uses Redis before its master goes, and again within {bound}
+    sentence: ZITADEL uses its Redis cache before the master fails, and again within {bound} afterwards
+    case_name: ZITADEL uses Redis before its master goes, and again within 9 s
+    case_name_in_cluster: ZITADEL uses Redis before its master goes, and again within 13 s
     component: identity
     applies_to: {methods: [kill, restart, switchover], components: [redis], except: [leader-untouched]}
     needs_set: 1
@@ -611,7 +627,7 @@ promises:
 
   - id: no-login-fails-but-those-in-flight
     like: no-login-fails-without-vault
-    sentence: Only logins in flight fail when an identity node is killed or replaced
+    sentence: When an identity node is killed or replaced, only logins that are in progress may fail
     case_name: "An identity node is killed or its pod deleted: no login fails but those open at that moment"
     applies_to: {tags: [one-component], components: [identity], except: [identity-scale, service-account-token-revoked]}
     experiments: [postgresql-standby-drain]
@@ -656,7 +672,7 @@ promises:
 
   - id: no-login-fails-while-tokens-are-revoked
     like: no-login-fails-without-vault
-    sentence: No login fails when identity's Vault tokens are revoked, nor while its pods are replaced to get new ones
+    sentence: No login fails while the identity service's Vault tokens are revoked and its pods are replaced
     case_name: No login fails while identity's tokens for Vault are revoked and while its pods are replaced for new ones
     applies_to: {tags: [token], components: [identity]}
     reason: >-
@@ -725,7 +741,8 @@ promises:
   # A server that is not the leader is killed
   - id: postgresql-survives-a-standby
     like: writes-back
-    sentence: PostgreSQL accepts writes again within {bound} after a standby is killed or its node drained
+    sentence: PostgreSQL accepts writes again within {bound} after a standby is killed or its node is drained
+    case_name: PostgreSQL accepts writes again within 5 s after a standby is killed or its node drained
     applies_to: {tags: [leader-untouched], components: [postgresql]}
     bound: 5000
     reason: >-
@@ -777,7 +794,8 @@ promises:
 
   - id: redis-writes-without-its-replica
     like: redis-waits-for-its-replica
-    sentence: A Redis set is without writes for at most {bound} while its replica stays down
+    sentence: Writes to a Redis set stop for at most {bound} while its replica is down
+    case_name: A Redis set is without writes for at most 6 s while its replica stays down
     applies_to: {tags: [down-until-alert], components: [redis]}
 
   - id: redis-reads-go-on
@@ -1011,7 +1029,9 @@ promises:
 
   - id: redis-pools-back-without-answer
     like: redis-writes-back-without-answer
-    sentence: A pool of Redis connections writes again within {bound} after the master is frozen or cut off
+    sentence: Clients with a Redis connection pool can write again within {bound} after the master is frozen or cut off
+    case_name: A pool of Redis connections writes again within 8 s after the master is frozen or cut off
+    case_name_in_cluster: A pool of Redis connections writes again within 12 s after the master is frozen or cut off
     arguments: {paths: ["{store}/persistent"]}
     bound: 8000
     in_cluster: 12000
@@ -1030,7 +1050,7 @@ promises:
 
   - id: partition-loss-is-bounded
     like: loss-is-bounded
-    sentence: When a Redis master is cut off from its peers, at most the first {bound} of writes are lost
+    sentence: When a Redis master is cut off from its peers, only writes from the next {bound} may be lost
     case_name: "A Redis master is cut off from its peers: what is lost was acknowledged within 4 s after"
     applies_to: {methods: [isolate], components: [redis]}
     arguments: {stores: under-fault, side: after, copies: {redis: 2}}
@@ -1044,7 +1064,8 @@ promises:
   # A whole node is lost, with everything that runs on it
   - id: node-lost-postgresql-writes
     like: writes-back
-    sentence: PostgreSQL accepts writes again within {bound} after the node under its primary is lost
+    sentence: PostgreSQL accepts writes again within {bound} after its primary's node is lost
+    case_name: PostgreSQL accepts writes again within 30 s after the node under its primary is lost
     applies_to: {tags: [node-lost], components: [postgresql]}
     arguments: {paths: [postgresql/persistent, postgresql/fresh]}
     bound: 30000
@@ -1066,14 +1087,16 @@ promises:
 
   - id: node-lost-logins
     like: node-lost-postgresql-writes
-    sentence: Logins succeed again within {bound} after the node under PostgreSQL's primary is lost
+    sentence: Logins succeed again within {bound} after the PostgreSQL primary's node is lost
+    case_name: Logins succeed again within 30 s after the node under PostgreSQL's primary is lost
     component: identity
     arguments: {paths: [login]}
     reason: Logins have the same bound as PostgreSQL's writes; an identity node and an edge may be lost as well.
 
   - id: node-lost-applications
     like: node-lost-postgresql-writes
-    sentence: Applications can write to PostgreSQL again within {bound} after the node under its primary is lost
+    sentence: Applications can write to PostgreSQL again within {bound} after its primary's node is lost
+    case_name: Applications can write to PostgreSQL again within 30 s after the node under its primary is lost
     checker: applications
     arguments: {stores: under-fault}
     reason: Stock clients have no timeouts. They use their own node's edge, which closes its sessions with the lost node.
@@ -1138,7 +1161,7 @@ promises:
 
   - id: node-away-redis-loss-is-bounded
     like: partition-loss-is-bounded
-    sentence: When a node is frozen or cut off, Redis loses at most the first {bound} of writes
+    sentence: When a node is frozen or cut off, only Redis writes from the next {bound} may be lost
     case_name: "A node is frozen or cut off: what Redis loses was acknowledged within 4 s after"
     component: redis
     applies_to: {tags: [node-lost], except: [kill]}
@@ -1147,7 +1170,7 @@ promises:
 
   - id: no-login-fails-without-control-plane
     like: no-login-fails-without-vault
-    sentence: Only logins in flight fail when the control plane is lost
+    sentence: When the Kubernetes control plane is lost, only logins that are in progress may fail
     case_name: No login fails because the control plane is lost, but those open at that moment
     applies_to: {tags: [control-plane]}
     reason: >-
@@ -1333,7 +1356,7 @@ promises:
     source: docs/measuring.md, bounds
 
   - id: every-event-is-delivered
-    sentence: Every event that ZITADEL writes is delivered through the right queue, and no other event is
+    sentence: Every ZITADEL event is delivered through the right queue, and nothing else is delivered
     case_name: Every event ZITADEL wrote is delivered from its own list, and none that it did not write
     applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_delivered
@@ -1522,7 +1545,7 @@ promises:
   # The replicated volume and the tenant's application on it
   - id: uploads-lose-nothing
     like: nothing-acknowledged-is-lost
-    sentence: No acknowledged part of a film is lost, changed or duplicated, and each film is converted once
+    sentence: No acknowledged part of a video is lost, changed or duplicated, and each video is converted once
     case_name: No acknowledged chunk of a film is lost, changed or there twice, and each film is converted once
     component: videoapp
     applies_to: {tags: [with-uploads]}
@@ -1605,7 +1628,8 @@ promises:
 
   - id: everybody-gets-in
     like: people-get-in
-    sentence: Every arriving person gets in
+    sentence: Every user who arrives can log in
+    case_name: Every arriving person gets in
     applies_to:
       tags: [empty-disk, empty-disk-alone, down-until-alert, with-mail, with-uploads]
       methods: [blip]

@@ -123,7 +123,7 @@ promises:
 
   - id: one-leader-at-a-time-after-two
     like: one-leader-acknowledges
-    sentence: Two leaders never accept writes at the same time, even if the first one leads again later
+    sentence: Two leaders never accept writes at the same time, even if the old leader takes over again
     case_name: Nothing is acknowledged by two leaders in turn, also when leadership goes back to the first
     applies_to: {tags: [second-at-a-stage], methods: [kill-again]}
     arguments: {changes: 2}
@@ -157,7 +157,8 @@ promises:
 
   # A storm
   - id: one-leader-in-a-storm
-    sentence: Two servers of a store never accept writes side by side in a storm
+    sentence: During a storm of faults, two servers of a store never accept writes at the same time
+    case_name: Two servers of a store never accept writes side by side in a storm
     component: "{component}"
     applies_to: {tags: [storm]}
     needs: {names_servers: true}
@@ -188,7 +189,8 @@ promises:
     reason: The longest redundant_within of all stores
 
   - id: recovers-by-itself
-    sentence: Every client is served again while the fault still lasts
+    sentence: Service returns for every client before we end the fault
+    case_name: Every client is served again while the fault still lasts
     component: clients
     applies_to: {tags: [held-until-served]}
     checker: recovers_unaided
@@ -226,7 +228,7 @@ promises:
 
   # The experiment itself
   - id: fault-bites
-    sentence: There is proof that the fault hit every intended server
+    sentence: The fault is proven to have hit every server that it was meant for
     case_name: The fault hit every victim, and that is proven
     component: "{component}"
     applies_to: every
@@ -237,7 +239,7 @@ promises:
     source: docs/architecture.md, a round
 
   - id: fault-is-gone
-    sentence: The fault is completely undone
+    sentence: The injected fault leaves nothing behind
     case_name: Nothing of the fault is left
     component: "{component}"
     applies_to: every
@@ -261,7 +263,8 @@ promises:
       gives access to someone who must not have it.
 
   - id: people-get-in
-    sentence: Every arriving person gets in, except during an outage of logins
+    sentence: Every user who arrives can log in, except during an outage of logins
+    case_name: Every arriving person gets in, except during an outage of logins
     component: identity
     applies_to: every
     needs: {logins: true}
@@ -273,7 +276,7 @@ promises:
       after three tries, which is sooner than most outages may last; the promises about logins limit those.
 
   - id: recording-counts
-    sentence: The clients recorded enough operations for a valid verdict
+    sentence: Our clients recorded enough requests to judge the round
     case_name: The clients watched closely enough for the round to count
     component: clients
     applies_to: every
@@ -286,7 +289,8 @@ promises:
     source: docs/measuring.md, silence proves nothing
 
   - id: normal-service
-    sentence: Every client is served as well after the fault as before it
+    sentence: Service is as good after the fault as before it
+    case_name: Every client is served as well after the fault as before it
     component: clients
     applies_to: every
     checker: normal_service
@@ -464,7 +468,8 @@ promises:
 
   - id: $component-loses-nothing
     like: nothing-acknowledged-is-lost
-    sentence: No store loses an acknowledged write, except one that may lose some
+    sentence: No acknowledged write is lost, except in stores that are allowed to lose some
+    case_name: No store loses an acknowledged write, except one that may lose some
     applies_to: {tags: [storm, every-store]}
     needs: {safe_stores: true}
     arguments: {stores: $safe_stores, copies: $copies}
@@ -528,7 +533,8 @@ promises:
     reason: paths.$name.may_lose
 
   - id: own-steady-state
-    sentence: The experiment runs to its end, and its steady state holds
+    sentence: The experiment completes, and its own health checks pass
+    case_name: The experiment runs to its end, and its steady state holds
     component: "{component}"
     applies_to: {tags: [own-file]}
     checker: steady_state

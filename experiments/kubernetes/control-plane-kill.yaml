@@ -1,4 +1,4 @@
-title: The control plane is lost
+title: The Kubernetes control plane is lost
 description: >-
   The node with the API is killed for 40 s: dead pods go unnoticed, no endpoint changes, and no pod is started
   elsewhere. Logins must not depend on any of that. The Vault node, PostgreSQL standby, Redis and Sentinel servers on

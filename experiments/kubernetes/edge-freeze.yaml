@@ -1,4 +1,4 @@
-title: The clients' own edge hangs
+title: The edge that the clients use hangs
 description: >-
   SIGSTOP for the edge on the clients' node. Its kernel still acknowledges every packet, so open sessions hang. Kubernetes
   must send new connections to another edge, and kill this one.

@@ -1,4 +1,4 @@
-title: Identity is restarted pod by pod
+title: The identity service is restarted pod by pod
 description: >-
   Every identity pod is replaced by its Deployment. Each reads its secrets from Vault through the injector. No login
   may fail.

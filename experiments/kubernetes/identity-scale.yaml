@@ -1,4 +1,4 @@
-title: Identity is scaled out and in again
+title: The identity service is scaled out and in again
 description: >-
   Identity's Deployment gets one more pod, as with `kubectl scale`. It reads its secrets from Vault through the
   injector and takes its share of the logins for 15 s; then the ReplicaSet removes a pod of its choice. No login may

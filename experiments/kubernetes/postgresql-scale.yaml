@@ -1,4 +1,4 @@
-title: PostgreSQL is scaled out to five servers and in to three
+title: PostgreSQL is scaled to five servers and back to three
 description: >-
   Two standbys are added, as in the owner's document (`postgresql-ha.postgresql.replicaCount=5`), and removed again. All
   servers restart one after the other to learn their new peers. No acknowledged write may be lost, not even with the

@@ -1,4 +1,4 @@
-title: A node without primary and PgPool is drained
+title: A node that runs neither the PostgreSQL primary nor a PgPool is drained
 description: >-
   A node without the PostgreSQL primary or a PgPool is cordoned and drained, with its standby, its edge, its Vault server
   and its Redis servers. Logins must not notice. The node is uncordoned after 20 s.

@@ -1,4 +1,4 @@
-title: Identity's tokens for Vault are revoked
+title: The identity service's Vault tokens are revoked
 description: >-
   Identity's service account is deleted and created again. Tokens are bound to its UID, so the tokens of all its
   pods become invalid; the experiment checks that Vault refuses each of them. Running nodes keep the secrets that they
