@@ -7,6 +7,7 @@ number of the case. Otherwise, the case follows in parentheses.
 from __future__ import annotations
 
 import inspect
+import re
 
 import pytest
 
@@ -24,9 +25,9 @@ def sentence_of(test: pytest.Function) -> str:
         return line
     case = test.callspec
     values = {name: _shown(name, value) for name, value in case.params.items()}
-    if "{" in line:
-        return line.format(case=max(case.indices.values()) + 1, **values)
-    return f"{line} ({', '.join(values.values())})"
+    fields = {"case": str(max(case.indices.values()) + 1), **values}
+    filled = re.sub(r"\{(\w+)\}", lambda field: fields.get(field[1], field[0]), line)
+    return filled if filled != line else f"{line} ({', '.join(values.values())})"
 
 
 def _shown(parameter: str, value: object) -> str:

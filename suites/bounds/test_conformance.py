@@ -30,7 +30,7 @@ def promised_ms(component: str, kind: str) -> float:
 def test_the_live_configuration_keeps_the_promise_of(
     target: Target, component: str, record_property: Callable[[str, object], None]
 ) -> None:
-    """The current settings allow no longer outage than promised."""
+    """The current settings keep an outage within the promised limit."""
     live, promised = components.of(target, component).bound(), promised_ms(component, target.kind)
     for name, value in {"component": component, "measured": round(live.ms, 1), "bound": promised, "unit": "ms"}.items():
         record_property(name, value)

@@ -17,7 +17,7 @@ FINDINGS = 20
 def test_the_platforms_page_names_the_suites_of_every_row() -> None:
     page = (coverage.ROOT / "docs" / "platform.md").read_text()
     last_cells = "".join(re.findall(r"\| (`[^|]*) \|$", page, re.MULTILINE))
-    assert set(re.findall(r"\w+", last_cells)) == {suite for row in coverage.ROWS for suite in row.suites}
+    assert set(re.findall(r"\w+", last_cells)) == {suite for row in coverage.REQUIREMENTS for suite in row.suites}
 
 
 @pytest.fixture

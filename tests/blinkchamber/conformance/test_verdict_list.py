@@ -126,7 +126,7 @@ def test_a_shell_passes_the_repeated_tests_name_on_unchanged() -> None:
 
 
 def test_a_test_without_a_sentence_is_shown_by_its_name(found: dict[str, dict[str, Any]]) -> None:
-    assert found["vault/the-policy-denies[sys/seal]"]["sentence"] == "The policy denies"
+    assert found["vault/the-policy-denies[sys/seal]"]["sentence"] == "The policy denies (sys/seal)"
 
 
 def test_a_confirmed_defect_and_a_protection_that_is_off_are_facts(found: dict[str, dict[str, Any]]) -> None:

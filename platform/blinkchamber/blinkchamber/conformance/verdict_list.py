@@ -20,6 +20,7 @@ from chaosblink.recording.verdicts import SUITES, Judgement, Measured, Verdict
 
 ONLY_AGAIN = "only when it was tried again; the first time: "
 """Start of the reason if a test passed only at the second attempt."""
+LONGEST_CASE = 50
 
 
 class AboutTest(Wording):
@@ -129,5 +130,7 @@ def _redacted(text: str, secrets: dict[bytes, str]) -> str:
 
 
 def _name_in_words(name: str) -> str:
-    """Return the sentence of a test that reported none: `test_every_node_votes[vault-0]` gives `Every node votes`."""
-    return name.partition("[")[0].split("::")[-1].removeprefix("test_").replace("_", " ").capitalize()
+    """Return the sentence of a test that reported none: `test_it_votes[vault-0]` gives `It votes (vault-0)`."""
+    function, _, case = name.removesuffix("]").partition("[")
+    words = function.split("::")[-1].removeprefix("test_").replace("_", " ").capitalize()
+    return f"{words} ({case[:LONGEST_CASE]})" if case else words
