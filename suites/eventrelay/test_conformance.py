@@ -18,7 +18,7 @@ from blinkchamber.components.eventrelay import CONSUMER, Eventrelay
 from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import inside, inspect
 from blinkchamber.conformance.timing import require_in_time, watched_machine
-from chaosblink.platforms import Instance, Target
+from chaosblink.platforms import Target
 from chaosblink.waiting import until
 from suites.eventrelay import story
 from suites.eventrelay.numbers import by_queue, less, more, number, page, still
@@ -34,6 +34,7 @@ from suites.eventrelay.queues import (
     key_of,
     queues,
 )
+from suites.eventrelay.roles import active, asked, consumers, is_consumer, relays
 
 BATCH_SIZE, BATCH_MS = 100, 1000
 """The owner's `batchSize` and `batchTimeout`."""
@@ -60,39 +61,6 @@ PASSWORDS = {"relay": ("zitadel-password", "redis-password"), CONSUMER: ("chaos-
 TIMELINE = b"SELECT ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int"
 SEEN_WITHIN_S = 5.0
 """Deadline for a metric to change: depths are updated every second, all others four times a second."""
-
-
-def asked(target: Target) -> dict[str, tuple[Instance, str]]:
-    """Return all instances with their current roles, by name; fail if there is none."""
-    component = Eventrelay(target)
-    found = {instance.name: (instance, component.role(instance)) for instance in component.instances()}
-    assert found
-    return found
-
-
-def relays(target: Target) -> dict[str, str]:
-    """Return the relays' roles by name; empty for a relay that does not answer."""
-    return {name: role for name, (_, role) in asked(target).items() if not is_consumer(name)}
-
-
-def is_consumer(name: str) -> bool:
-    """Return whether an instance was deployed as a consumer, whatever its current role."""
-    return name.startswith("eventconsumer")
-
-
-def active(target: Target) -> Instance:
-    """Return the active relay."""
-    found = [instance for instance, role in asked(target).values() if role == "active"]
-    assert len(found) == 1, f"active: {[instance.name for instance in found]}"
-    return found[0]
-
-
-def consumers(target: Target) -> list[Instance]:
-    """Return the consumers; each must report this role."""
-    found = {name: (instance, role) for name, (instance, role) in asked(target).items() if is_consumer(name)}
-    roles = {name: role for name, (_, role) in found.items()}
-    assert roles == dict.fromkeys(roles or ["a consumer"], CONSUMER), roles
-    return [instance for instance, _ in found.values()]
 
 
 _STORIES: dict[str, story.Story] = {}
