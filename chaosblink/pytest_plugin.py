@@ -22,7 +22,7 @@ UNDER_WAY = "chaosblink_session"
 """The attribute of pytest's configuration with the `chaosblink run` after whose rounds the tests run."""
 SHARED = pytest.StashKey[Path]()
 """The folder that a session shares with its xdist workers and its runs. It exists only once it is needed."""
-_CALLS = pytest.StashKey["Calls"]()
+_CALLS: pytest.StashKey[Calls] = pytest.StashKey()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

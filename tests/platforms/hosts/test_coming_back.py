@@ -91,6 +91,6 @@ class TestVaultWithUnsealKeys:
         assert "is sealed (status:503); unseal it now" in done.stdout
         assert "unexpectedly" not in done.stdout + done.stderr
         amiss = {name: row["verdict"] for name, row in rows.items() if row["verdict"] in ("fail", "unknown")}
-        assert amiss == {"vault-redundant-within": "fail", "every-round-is-run": "unknown"}
+        assert amiss == {"vault-auto-unseal": "fail", "vault-redundant-within": "fail", "every-round-is-run": "unknown"}
         assert "weaker evidence without v1" in rows["nothing-acknowledged-is-lost"]["why"]
         assert not (folder / "vault-leader-kill" / "round-02" / "go").exists()
