@@ -60,7 +60,7 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
     monkeypatch.setattr(cluster_life, "node_driver", lambda *_: nullcontext(""))
     monkeypatch.setattr(job.cluster, "program", str)
     monkeypatch.setattr(job, "open_target", lambda _: plain)
-    monkeypatch.setattr(job, "_record", lambda _, folder, *__: record("procedures", folder))
+    monkeypatch.setattr(job, "record", lambda _, folder, *__: record("procedures", folder))
     return words
 
 
