@@ -1,4 +1,8 @@
-"""The command behind `make nightly`."""
+"""The command behind `make nightly` (docs/guides/nightly.md).
+
+A night consists of parts, such as the default experiments or the long tests, and a part consists of steps. Each step
+stores how it ended, so an interrupted night goes on where it stopped. A shard is one machine's share of the steps.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from blinkchamber.cli.options import values_options
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding import known
+from chaosblink.recording.files import PAGE
 from chaosblink.runs.rates import MOST_LOAD
 from chaosblink.system import subject, terminal, text_files
 from chaosblink.system.digests import slow_digest
@@ -71,7 +76,7 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
     if options["listing"]:
         click.echo("\n".join(f"{each.group or each.question:10}{each.name:18}{each.title}" for each in PARTS.values()))
         return
-    _check(options)
+    _check_options(options)
     listed = options["known"] or (str(nights.KNOWN) if nights.KNOWN.exists() else "[]")
     options["known"] = known.as_argument(known.read(listed))
     _pass_on_signals()
@@ -86,12 +91,12 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
             night = _night(home, chosen, size, options)
             if options["shard"]:
                 sys.exit(_shard(night, chosen, *options["shard"]))
-            sys.exit(_whole(night, chosen, 0 if options["page_only"] else options["steps"]))
+            sys.exit(_run_and_judge(night, chosen, 0 if options["page_only"] else options["steps"]))
     except OSError as error:
         raise text_files.unwritten(error.filename or home, error) from None
 
 
-def _check(options: dict[str, Any]) -> None:
+def _check_options(options: dict[str, Any]) -> None:
     name, shard = options["name"], options["shard"]
     modes = [f"--{each.replace('_', '-')}" for each in ("new", "shard", "page_only", "prune") if options[each]]
     if len(modes) > 1 or (name and modes in (["--new"], ["--prune"])):
@@ -122,6 +127,7 @@ def _values() -> list[str]:
 
 
 def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) -> Night:
+    """Return the night that the options mean: the named one, the last interrupted one, or a new one."""
     commit, new_files = nights.code()
     values = repr(options["overrides"])
     digest = slow_digest(values, commit)
@@ -138,6 +144,7 @@ def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) 
 
 
 def _steps(night: Night, part: Part) -> list[tuple[Path, Step]]:
+    """Return each step of a part with its folder."""
     listed = [f"--known={night.plan.known}"] if isinstance(part, Experiments) and night.plan.known != "[]" else []
     planned = enumerate(part.steps(night.size, [*_values(), *listed]), 1)
     return [(results.step_folder(night, part, number), step) for number, step in planned]
@@ -162,15 +169,16 @@ def _shard(night: Night, chosen: list[Part], number: int, count: int) -> int:
     """Run a share of each part's steps, and return 0 if all succeeded."""
     ends = []
     for part in chosen:
-        _run(night, part, own := _steps(night, part)[number - 1 :: count])
+        own = _steps(night, part)[number - 1 :: count]
+        _run(night, part, own)
         ends += [nights.read(folder / steps.ENDED, steps.Ended) for folder, _ in own]
     failed = [each.said for each in ends if each and each.code != 0]
     click.echo("\n".join(failed) if failed else "every step of this shard passed")
     return 1 if failed else 0
 
 
-def _whole(night: Night, chosen: list[Part], most: int | None) -> int:
-    """Run at `most` so many steps, and judge each part. The page is kept up to date, in case the night is killed."""
+def _run_and_judge(night: Night, chosen: list[Part], most_steps: int | None) -> int:
+    """Run the steps that are due, and judge each part. The page is kept up to date, in case the night is killed."""
     judged: dict[str, results.Result] = {}
 
     def publish() -> page.Summary:
@@ -178,18 +186,20 @@ def _whole(night: Night, chosen: list[Part], most: int | None) -> int:
         return page.write(night, {name: judged.get(name) or results.so_far(night, PARTS[name]) for name in every})
 
     due = [folder for part in chosen for folder, _ in _steps(night, part) if steps.is_due(part, folder)]
-    now = due[:most]
-    if now:
+    due_now = due[:most_steps]
+    if due_now:
         _check_room(night, chosen)
     try:
         for part in chosen:
             publish()
-            own = dict(_steps(night, part))
-            for folder in (each for each in now if each in own):
-                _run(night, part, [(folder, own[folder])])
+            planned = dict(_steps(night, part))
+            for folder in (each for each in due_now if each in planned):
+                _run(night, part, [(folder, planned[folder])])
                 publish()
-            if most and own.keys() & due[most:]:
-                click.echo(f"stopped with {len(due) - most} of the steps left: the same command goes on from here")
+            if most_steps and planned.keys() & due[most_steps:]:
+                click.echo(
+                    f"stopped with {len(due) - most_steps} of the steps left: the same command goes on from here"
+                )
                 break
             result = judged[part.name] = results.concluded(night, part)
             click.echo(
@@ -200,7 +210,7 @@ def _whole(night: Night, chosen: list[Part], most: int | None) -> int:
             summary = publish()
         click.echo(f"\n{summary.result}: {summary.about}")
         click.echo("\n".join("\n  ".join([f"{each.question} {each.answer}", *each.tested]) for each in summary.answers))
-        click.echo(f"page: {night.folder / 'index.html'}")
+        click.echo(f"page: {night.folder / PAGE}")
     return summary.exit_code
 
 

@@ -1,4 +1,7 @@
-"""Finds the night that a part is compared with, and removes the old nights that no comparison needs."""
+"""Finds the earlier night that a part of a night is compared with, and removes the nights that no comparison needs.
+
+Each part has its own baseline, by the rule in `chaosblink.publish.baselines`.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +13,11 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.instances import PlatformError
-from chaosblink.publish.earlier import snapshot_of
-from chaosblink.recording.snapshot import FIGURES, Snapshot, started
-from chaosblink.signoff import files, signature
+from chaosblink.publish.baselines import may_be_baseline
+from chaosblink.publish.snapshots import snapshot_of
+from chaosblink.recording.files import FIGURES
+from chaosblink.recording.snapshot import Snapshot, started
+from chaosblink.signoff import signature
 from chaosblink.system.locations import RUNS
 from nightly import nights
 from nightly.nights import REPORT, RESULT, Night
@@ -20,9 +25,12 @@ from nightly.parts import PARTS, Experiments
 from nightly.rules import PASSED
 
 _CHOSEN = "compared-with.json"
+"""In a part's folder: the name of the night that it was compared with."""
 
 
 class _Word(msgspec.Struct):
+    """The one field of a part's result that is needed here."""
+
     word: str
 
 
@@ -43,38 +51,33 @@ def chosen(night: Night, part: str) -> Night | None:
     file = night.folder / part / _CHOSEN
     if (name := nights.read(file, str)) and not (night.folder.parent / name).exists() and not fixed(part).exists():
         raise PlatformError(f"its baseline is missing: put the night {name} beside this one")
-    if found := last(night, part):
-        nights.write(file, found.folder.name)
-    return found
+    if baseline := last(night, part):
+        nights.write(file, baseline.folder.name)
+    return baseline
 
 
 def figures(night: Night, part: str) -> Snapshot:
     """Return a part's figures; PlatformError if they are missing, or are not those that were signed."""
-    name = f"{part}/{REPORT}/{FIGURES}"
-    found = snapshot_of(night.folder / part / REPORT)
+    stored = snapshot_of(night.folder / part / REPORT)
     if signature.is_signed(night.folder):
-        file, signed = night.folder / name, signature.verified(night.folder).files.get(name)
-        if not file.exists() or signed not in (files.digest(file), files.digest_with_lf(file)):
-            raise signature.NotVerified(f"{file} is not the file that was signed: restore it")
-    return found
+        signature.check_figures(night.folder, signature.verified(night.folder), f"{part}/{REPORT}/{FIGURES}")
+    return stored
 
 
 def _is_accepted(night: Night, part: str) -> bool:
-    """Return whether the part passed and was not rejected, or an allowed signer has accepted it."""
-    report, result = night.folder / part / REPORT, nights.read(night.folder / part / RESULT, _Word)
-    passed = result == _Word(PASSED)
-    if signed := next(filter(signature.is_signed, (night.folder, report)), None):
-        has_figures = isinstance(PARTS.get(part), Experiments) and report.exists()
-        accepted = signature.verified(signed).decision.accepted
-        return accepted and (passed or (has_figures and not signature.distrust(signed)))
-    return passed
+    """Return whether a part may be a baseline. A signature can make one only of a part that has figures."""
+    report = night.folder / part / REPORT
+    passed = nights.read(night.folder / part / RESULT, _Word) == _Word(PASSED)
+    signed = next(filter(signature.is_signed, (night.folder, report)), None)
+    has_figures = isinstance(PARTS.get(part), Experiments) and report.exists()
+    return may_be_baseline(signed, passed=passed) and (passed or has_figures)
 
 
 def prune(home: Path, keep: int) -> Iterator[str]:
     """Remove all but the latest nights, signed ones and baselines, and yield a line about each older one."""
     every = nights.every(home)
     signed = [each for each in every if any(signature.is_signed(Path(at)) for at, _, _ in os.walk(each.folder))]
-    baselines = {
+    baselines = {  # a later night replaces an earlier one
         (part, each.size): each
         for each in reversed(every)
         for part in each.plan.parts

@@ -1,4 +1,7 @@
-"""The folders of the nights: what each was asked to run, and which one goes on."""
+"""Keeps the folders of the nights: what each was asked to run, and which one goes on after an interruption.
+
+A night is one run of `make nightly`. Its folder has night.json, and a folder for each of its parts, such as `gate`.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from typing import TypeVar
 import msgspec
 
 from chaosblink.instances import PlatformError
+from chaosblink.recording.files import NIGHT
 from chaosblink.signoff.signature import check_unsigned, is_signed
 from chaosblink.system import text_files, version
 from chaosblink.system.digests import slow_digest
@@ -24,8 +28,9 @@ from nightly.parts import Size
 
 T = TypeVar("T")
 NIGHTS, KNOWN = RUNS.with_name("nights"), RUNS.with_name("known.yaml")
-PLAN, RESULT = "night.json", "result.json"
-"""In a night's folder, and in that of each part that has ended."""
+"""The default folder of the nights, and the default list of known failures."""
+RESULT = "result.json"
+"""In the folder of each part that has ended."""
 REPORT = "report"
 """The folder of a part's combined run."""
 _CODE = ("chaosblink", "experiments", "loadtests", "nightly", "platform", "selftest", "suites", "tests")
@@ -42,6 +47,11 @@ class Tested:
     values_digest: str
     new_files: str = ""
     """The digest of the code that git does not track yet."""
+
+    def has_values(self, values: str) -> bool:
+        """Return whether its digest is that of these values. Until 0.7.0, the digest had no salt."""
+        unsalted = hashlib.sha256(values.encode()).hexdigest()[:8]
+        return self.values_digest in (unsalted, slow_digest(values, self.commit))
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,10 +99,10 @@ def code() -> tuple[str, str]:
     return version.commit(), new and version.digest_of_files(new.split("\0")[:-1])
 
 
-def read(file: Path, kind: type[T]) -> T | None:
+def read(file: Path, record: type[T]) -> T | None:
     """Return a stored record; None if it is missing or damaged."""
     with suppress(OSError, msgspec.DecodeError):
-        return msgspec.json.decode(file.read_bytes(), type=kind)
+        return msgspec.json.decode(file.read_bytes(), type=record)
     return None
 
 
@@ -104,9 +114,9 @@ def write(file: Path, record: object) -> None:
 
 def every(home: Path) -> list[Night]:
     """Return the nights in a folder, the latest first."""
-    plans = {file.parent: read(file, Plan) for file in home.glob(f"*/{PLAN}") if not file.parent.is_symlink()}
-    found = [Night(folder, plan) for folder, plan in plans.items() if plan]
-    return sorted(found, key=lambda each: each.plan.began, reverse=True)
+    plans = {file.parent: read(file, Plan) for file in home.glob(f"*/{NIGHT}") if not file.parent.is_symlink()}
+    readable = [Night(folder, plan) for folder, plan in plans.items() if plan]
+    return sorted(readable, key=lambda each: each.plan.began, reverse=True)
 
 
 @contextmanager
@@ -133,24 +143,25 @@ def opened(home: Path, name: str | None, tested: Tested, parts: list[str]) -> Ni
     by_time = (home / f"{now + datetime.timedelta(seconds=later):%Y%m%d-%H%M%S}" for later in count())
     folder = home / name if name else next(each for each in by_time if not each.exists())
     check_unsigned(folder)
-    plan = read(folder / PLAN, Plan) if (folder / PLAN).exists() else Plan(tested, [], now)
+    plan = read(folder / NIGHT, Plan) if (folder / NIGHT).exists() else Plan(tested, [], now)
     if not plan or plan.tested != tested:
         raise PlatformError(f"{folder} began with another commit or other options: repeat those, or name a new night")
     plan = replace(plan, parts=list(dict.fromkeys([*plan.parts, *parts])))
-    write(folder / PLAN, plan)
+    write(folder / NIGHT, plan)
     return Night(folder, plan)
 
 
 def ended(folder: Path, tested: Tested, parts: list[str], values: str) -> Night | None:
-    """Return a night of other code whose parts have all ended. Its page can be written again, but not its results."""
-    plan = read(folder / PLAN, Plan)
+    """Return the night in `folder` if it tested another commit with the same options, and all its parts have ended.
+
+    This checkout may write such a night's page again, but must not judge it again.
+    """
+    plan = read(folder / NIGHT, Plan)
     if not plan or plan.tested == tested:
         return None
     check_unsigned(folder)
     night = Night(folder, plan)
-    until_0_7_0 = hashlib.sha256(values.encode()).hexdigest()[:8]
-    same_values = plan.tested.values_digest in (until_0_7_0, slow_digest(values, plan.tested.commit))
-    same_options = same_values and night.size == tested.size
+    same_options = plan.tested.has_values(values) and night.size == tested.size
     return night if same_options and all(map(night.has_ended, [*parts, *plan.parts])) else None
 
 
@@ -161,7 +172,7 @@ def with_known(night: Night, known: str) -> Night:
             check_unsigned(report)
             report.with_name(RESULT).unlink(missing_ok=True)
         night = replace(night, plan=replace(night.plan, known=known))
-        write(night.folder / PLAN, night.plan)
+        write(night.folder / NIGHT, night.plan)
     return night
 
 

@@ -1,4 +1,8 @@
-"""Writes a night's page, and the same as Markdown and JSON."""
+"""Writes a night's page, and the same as Markdown and JSON.
+
+The page answers two questions from the results of the night's parts: is the platform fit for release, and does
+BlinkChaos still work? It also has a table of figures for each gate, which is a part with the default experiments.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from blinkchamber.promised import on_stand_in
-from chaosblink.recording.files import RUN, read_object
+from chaosblink.recording.files import RUN, SUMMARY, SUMMARY_MARKDOWN, read_object
 from chaosblink.report.page import write_page
 from chaosblink.report.terminal import plain
 from chaosblink.report.wording import SYMBOLS, counted
@@ -62,14 +66,14 @@ class _Row:
 
 
 def write(night: Night, results: dict[str, Result]) -> Summary:
-    """Write the three files."""
+    """Write the page and both summaries, from the result of each part by its name."""
     word = worst([each.word for each in results.values()])
     answers = [_answer(night, question, results) for question in QUESTIONS]
     summary = Summary(word, CODES[word], " · ".join(_about(night, results)), answers)
-    nights.write(night.folder / "summary.json", summary)
+    nights.write(night.folder / SUMMARY, summary)
     tables = {name: rows for name, result in results.items() if (rows := list(_rows(night, name, result)))}
     limits = _limits(results)
-    text_files.write_text(night.folder / "summary.md", "\n".join(_markdown(summary, tables, limits)) + "\n")
+    text_files.write_text(night.folder / SUMMARY_MARKDOWN, "\n".join(_markdown(summary, tables, limits)) + "\n")
     looks = {PASSED: "pass", FAILED: "fail", INCOMPLETE: "unknown"}
     values = {"results": results, "parts": PARTS, "looks": looks, "took": took, "shown": _SHOWN}
     values |= {"tables": tables, "columns": _COLUMNS, "limits": limits}
@@ -92,28 +96,31 @@ def details(result: Result) -> list[str]:
 
 
 def _answer(night: Night, question: str, results: dict[str, Result]) -> AnsweredQuestion:
-    own = {name: result for name, result in results.items() if PARTS[name].question == question}
-    needed = [name for name, part in PARTS.items() if part.question == question and (name in own or not part.group)]
-    words = {name: result.word for name, result in own.items()}
-    is_short = night.size.is_short and any(isinstance(PARTS[name], Experiments) for name in own)
-    yes = "Yes, as far as this machine can tell" if any(each.not_run for each in own.values()) else "Yes"
-    stand_ins = [name for name in own if question == PLATFORM and _ran_on_stand_in(night, name, own[name])]
+    """Answer a question from the results of the parts that belong to it."""
+    relevant = {name: result for name, result in results.items() if PARTS[name].question == question}
+    needed = [
+        name for name, part in PARTS.items() if part.question == question and (name in relevant or not part.group)
+    ]
+    words = {name: result.word for name, result in relevant.items()}
+    is_short = night.size.is_short and any(isinstance(PARTS[name], Experiments) for name in relevant)
+    yes = "Yes, as far as this machine can tell" if any(each.not_run for each in relevant.values()) else "Yes"
+    stand_ins = [name for name in relevant if question == PLATFORM and _ran_on_stand_in(night, name, relevant[name])]
     if stand_ins:
         yes += f", but only the stand-in for ZITADEL was tested in {', '.join(stand_ins)}"
-    known = sum(len(each.known) for each in own.values())
+    known = sum(len(each.known) for each in relevant.values())
     answers = {
         Reply.NOT_ASKED: "Not asked.",
-        Reply.NO: f"No: {', '.join(name for name in own if words[name] == FAILED)} failed.",
+        Reply.NO: f"No: {', '.join(name for name in relevant if words[name] == FAILED)} failed.",
         Reply.PARTS_MISSING: f"Not known without {', '.join(name for name in needed if words.get(name) != PASSED)}.",
         Reply.SHORT_NIGHT: "Not known: nothing failed, but this was a short night.",
         Reply.STAND_IN: "Not known: nothing failed, but a stand-in replaced ZITADEL. Run it with ZITADEL=release.",
         Reply.YES: f"{yes}, with {counted(known, 'known failure')}." if known else f"{yes}.",
     }
-    is_whole = not is_short and all(name in own and rules.is_whole(own[name].unmet) for name in needed)
+    is_whole = not is_short and all(name in relevant and rules.is_whole(relevant[name].unmet) for name in needed)
     answer = answers[rules.reply(words, needed, is_short=is_short, on_stand_in="gate" in stand_ins)]
     group = _ON_STAND_IN if "gate" in stand_ins else question
-    tested = _tested(night, own) if question == PLATFORM else []
-    return AnsweredQuestion(QUESTIONS[question], answer, own, group if is_whole else "", tested)
+    tested = _tested(night, relevant) if question == PLATFORM else []
+    return AnsweredQuestion(QUESTIONS[question], answer, relevant, group if is_whole else "", tested)
 
 
 def _ran_on_stand_in(night: Night, name: str, result: Result) -> bool:
@@ -124,15 +131,18 @@ def _ran_on_stand_in(night: Night, name: str, result: Result) -> bool:
 
 def _tested(night: Night, parts: Iterable[str]) -> list[str]:
     """Return what the runs of these parts tested. The parts are named if they differ."""
-    found: dict[str, list[str]] = {}
+    parts_by_line: dict[str, list[str]] = {}
     for name in parts:
         runs = (file.parent for file in sorted((night.folder / name).glob(f"step-*/*/{RUN}")))
-        for said in filter(None, dict.fromkeys(map(tested_in, runs))):
-            found.setdefault(said, []).append(name)
-    return [f"{said} (In {', '.join(names)}.)" if len(found) > 1 else said for said, names in found.items()]
+        for line in filter(None, dict.fromkeys(map(tested_in, runs))):
+            parts_by_line.setdefault(line, []).append(name)
+    return [
+        f"{line} (In {', '.join(names)}.)" if len(parts_by_line) > 1 else line for line, names in parts_by_line.items()
+    ]
 
 
 def _rows(night: Night, name: str, result: Result) -> Iterator[_Row]:
+    """Yield a row for each fault of a gate; none for any other part."""
     if not result.recorded or not result.recorded.faults:
         return
     earlier = (stored(each, name) for each in night.earlier() if each.size == night.size)
@@ -148,15 +158,16 @@ def _limits(results: dict[str, Result]) -> dict[str, list[str]]:
     recorded = {name: each.recorded for name, each in results.items() if each.recorded}
     stand_ins = (f"{real}: {ours}" for each in recorded.values() for real, ours in each.stand_ins.items())
     changed = {name: ", ".join(each.changed_values) for name, each in recorded.items()}
-    found = {
+    sections = {
         "Known failures": [line for each in results.values() for line in each.known],
         "Stand-ins": list(dict.fromkeys(stand_ins)),
         "Values that differ from the chart's": [f"{name}: {values}" for name, values in changed.items() if values],
     }
-    return {heading: lines for heading, lines in found.items() if lines}
+    return {heading: lines for heading, lines in sections.items() if lines}
 
 
 def _about(night: Night, results: dict[str, Result]) -> Iterator[str]:
+    """Yield the facts for the line below the night's result."""
     yield f"{sum(each.word == PASSED for each in results.values())} of {counted(len(results), 'part')} passed"
     if known := sum(len(each.known) for each in results.values()):
         yield counted(known, "known failure")

@@ -1,4 +1,9 @@
-"""The parts of a night, and the commands of their steps. An interrupted night repeats only its unfinished step."""
+"""Lists the parts of a night, and builds the commands of their steps.
+
+A night answers two questions, and each part belongs to one of them. A part in the group `extras` or `weekly` is
+optional. A gate is a part that runs the default experiments at a fixed load, so that nights can be compared. Long parts
+are divided into steps, because an interrupted night repeats only its unfinished step.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +67,7 @@ class Step:
     within_s: float = 4 * _HOUR_S
     rounds: int = 0
     planned_s: int = 0
+    """The rounds of its experiments, and how long those should take."""
 
 
 @dataclass(frozen=True)
@@ -97,7 +103,8 @@ class Search(Part):
 class Experiments(Part):
     """A part whose steps are strict runs, which are combined into one report."""
 
-    has: Callable[[Experiment], bool] = bool
+    includes: Callable[[Experiment], bool] = bool
+    """Selects its experiments. By default, it has all."""
     rounds: int | None = None
     """The rounds of each experiment; None for those of its file."""
     is_gate: bool = False
@@ -144,7 +151,8 @@ class Experiments(Part):
         return steps
 
     def _wanted(self, size: Size) -> list[Experiment]:
-        own = [each for each in _every() if each.broken or self.has(each)]
+        """Return its experiments on any machine, with the crashes that its switchovers are compared with."""
+        own = [each for each in _every() if each.broken or self.includes(each)]
         if size.only:
             return [each for each in own if each.name in size.only]
         lacking = shards.crashes_for(own) - {each.name for each in own}
@@ -164,6 +172,7 @@ def _is_default(each: Experiment) -> bool:
 
 
 _NO_SKIPS = "env CHAOSBLINK_NO_SKIPS="
+"""Followed by paths, in which a skipped test then counts as failed."""
 _WITH_PRODUCTS = _NO_SKIPS + ",".join(
     f"tests/{each}"
     for each in (
@@ -174,19 +183,19 @@ _WITH_PRODUCTS = _NO_SKIPS + ",".join(
 )
 _ROOT = ("root",)
 _PARTS = (
-    Experiments("gate", PLATFORM, "The default experiments at a fixed load", has=_is_default, is_gate=True),
+    Experiments("gate", PLATFORM, "The default experiments at a fixed load", includes=_is_default, is_gate=True),
     Experiments(
         "local",
         PLATFORM,
         "The other local experiments, once",
-        has=lambda each: not (_is_default(each) or each.needs_cluster),
+        includes=lambda each: not (_is_default(each) or each.needs_cluster),
         rounds=1,
     ),
     Experiments(
         "cluster",
         PLATFORM,
         "The experiments that need a cluster, once",
-        has=lambda each: each.needs_cluster,
+        includes=lambda each: each.needs_cluster,
         rounds=1,
         on_kind=True,
     ),
@@ -211,9 +220,11 @@ _PARTS = (
         needs=("root", "dockerd", "docker-compose", "micromamba"),
     ),
     Experiments(
-        "openbao", PLATFORM, "The gate with OpenBao", group=EXTRAS, has=_is_default, is_gate=True, vault="openbao"
+        "openbao", PLATFORM, "The gate with OpenBao", group=EXTRAS, includes=_is_default, is_gate=True, vault="openbao"
     ),
-    Experiments("staged", PLATFORM, "Faults during a failover", group=EXTRAS, has=lambda each: "staged" in each.tags),
+    Experiments(
+        "staged", PLATFORM, "Faults during a failover", group=EXTRAS, includes=lambda each: "staged" in each.tags
+    ),
     Search(
         "hunt",
         PLATFORM,
@@ -255,13 +266,15 @@ _PARTS = (
         EXTRAS,
         ("helm", "micromamba", "mvn", "yq"),
     ),
-    Experiments("all-local", PLATFORM, "All local experiments", group=WEEKLY, has=lambda each: not each.needs_cluster),
+    Experiments(
+        "all-local", PLATFORM, "All local experiments", group=WEEKLY, includes=lambda each: not each.needs_cluster
+    ),
     Experiments(
         "all-kind",
         PLATFORM,
         "All experiments on kind",
         group=WEEKLY,
-        has=lambda each: not each.needs_local,
+        includes=lambda each: not each.needs_local,
         on_kind=True,
     ),
     Part(
@@ -278,7 +291,7 @@ PARTS = {part.name: part for part in _PARTS}
 
 def named(words: Sequence[str], size: Size) -> list[Part]:
     """Return the parts with these names, or in these groups; PlatformError if one is unknown or has nothing to run."""
-    found = set()
+    names = set()
     for word in words:
         meant = [part for part in PARTS.values() if word in (part.name, part.group or part.question)]
         if not meant:
@@ -287,8 +300,8 @@ def named(words: Sequence[str], size: Size) -> list[Part]:
             meant = [
                 part for part in meant if part.name == word or (isinstance(part, Experiments) and part.chosen(size))
             ]
-        found |= {part.name for part in meant}
-    parts = [part for name, part in PARTS.items() if name in found]
+        names |= {part.name for part in meant}
+    parts = [part for name, part in PARTS.items() if name in names]
     chosen = {part.name: part.chosen(size) for part in parts if isinstance(part, Experiments)}
     if unknown := sorted({*size.only} - {each.name for own in chosen.values() for each in own}):
         raise PlatformError(f"none of these parts can run {unknown[0]!r} here: see --list and `chaosblink run --list`")

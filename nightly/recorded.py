@@ -1,4 +1,8 @@
-"""Reads what a part's combined run has recorded, and holds it against what the night asked for."""
+"""Reads what a part of a night has recorded, and holds it against what the night asked for.
+
+The part's steps are chaos runs, which were combined into one run in its folder `report`. A gate is a part that runs the
+default experiments at a fixed load; the night's page shows its figures.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.publish import signing
-from chaosblink.publish.earlier import snapshot_of
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import run_facts
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.recording.snapshot import GENERATED_VALUES
@@ -64,7 +68,7 @@ class Recorded:
 def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[Criterion, str]]:
     """Return what a report has recorded, and why it is less than the night asked for."""
     run = read_run(report)
-    asked, found = _asked(night, part, run), _scope(run)
+    asked, actual = _asked(night, part, run), _scope(run)
     faults = {
         each.experiment: GateFault(
             each.title,
@@ -73,8 +77,12 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
         for each in (summary.read(report).faults if part.is_gate else ())
     }
     stand_ins = dict(conditions.stand_ins(run))
-    told = Recorded(found.commit, dict(found.rounds), found.load, faults, stand_ins, list(_changed_values(found)))
-    return told, {rule: _why(rule, short, asked, found) for rule, short in rules.out_of_scope(asked, found).items()}
+    recorded = Recorded(
+        actual.commit, dict(actual.rounds), actual.load, faults, stand_ins, list(_changed_values(actual))
+    )
+    return recorded, {
+        rule: _why(rule, short, asked, actual) for rule, short in rules.out_of_scope(asked, actual).items()
+    }
 
 
 def tested_in(run: Path) -> str:
@@ -119,21 +127,22 @@ def _asked(night: Night, part: Experiments, run: Run) -> Scope:
     )
 
 
-def _changed_values(found: Scope) -> Iterator[str]:
+def _changed_values(actual: Scope) -> Iterator[str]:
     defaults = dict(conditions.pairs(load_values()))
-    for name, value in found.values.items():
+    for name, value in actual.values.items():
         if value != defaults.get(name) and name not in GENERATED_VALUES:
             yield f"{name}=..." if SECRET_ARGUMENT.search(f"{name}={value}") else f"{name}={value}"
 
 
-def _why(rule: Criterion, short: list[str], asked: Scope, found: Scope) -> str:
-    ours, theirs = (asked.commit, found.commit) if "commit" in short else (asked.subject, found.subject)
-    rounds = [f"{name} has {found.rounds.get(name, 0)} of {asked.rounds.get(name)}" for name in short]
+def _why(rule: Criterion, short: list[str], asked: Scope, actual: Scope) -> str:
+    """Say why a rule is not met. `short` names what falls short, such as values or experiments."""
+    ours, theirs = (asked.commit, actual.commit) if "commit" in short else (asked.subject, actual.subject)
+    rounds = [f"{name} has {actual.rounds.get(name, 0)} of {asked.rounds.get(name)}" for name in short]
     return {
         Criterion.SAME_CODE: f"Its runs tested {theirs or 'no stated version'}, but the night tests {ours or 'none'}.",
         Criterion.SAME_VALUES: f"Its runs had other values than the night: {names(short)}.",
         Criterion.ALL_ROUNDS: f"Rounds are missing: {names(rounds)}.",
-        Criterion.FULL_LOAD: f"A run had {found.load:g} of {asked.load:g} requests a second.",
+        Criterion.FULL_LOAD: f"A run had {actual.load:g} of {asked.load:g} requests a second.",
         Criterion.STRICT: "A run was not strict.",
         Criterion.CONFORMANCE_RAN: "Conformance tests that apply to this platform did not run.",
     }[rule]

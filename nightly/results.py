@@ -1,4 +1,8 @@
-"""Gathers a part's result: from its steps, from their combined runs, and from the comparison with its baseline."""
+"""Gathers the result of one part of a night: PASSED, FAILED or INCOMPLETE, with the reasons.
+
+A part consists of steps, each with its own folder. If the steps are chaos runs, they are combined into one report,
+which is compared with the part's baseline. A result starts as PASSED, and each `Criterion` that is not met lowers it.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.publish.night import evidence_of
-from chaosblink.recording.files import HIGHEST_LOAD, RUN, SUMMARY
+from chaosblink.recording.files import HIGHEST_LOAD, PAGE, RUN, SUMMARY
 from chaosblink.recording.verdicts import FAIL, SUITES, Verdict
 from chaosblink.report import comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
@@ -29,6 +33,7 @@ from nightly.rules import CODES, PASSED, Criterion
 from nightly.steps import ENDED, INTERRUPTED, LOG, TIMED_OUT, Ended
 
 _COMBINED_WITHIN_S = 5400
+"""The time limit for combining a part's runs."""
 
 
 @dataclass(slots=True)
@@ -38,8 +43,10 @@ class Result:
     word: str = PASSED
     seconds: float = 0
     said: list[str] = field(default_factory=list)
+    """The findings, as sentences for the page."""
     not_run: list[str] = field(default_factory=list)
     compared_with: str = ""
+    """The name of the night that is its baseline."""
     changes: list[str] = field(default_factory=list)
     links: dict[str, str] = field(default_factory=dict)
     recorded: Recorded | None = None
@@ -61,16 +68,16 @@ class Result:
 
 def stored(night: Night, name: str) -> Result | None:
     """Return the result of a part that has ended."""
-    found = nights.read(night.folder / name / nights.RESULT, Result)
-    return found if found and found.word in CODES else None
+    result = nights.read(night.folder / name / nights.RESULT, Result)
+    return result if result and result.word in CODES else None
 
 
 def reopen(night: Night, parts: list[Part]) -> None:
     """Let the parts be judged again that did not pass, as on a full disk, or whose files have changed."""
     for part in parts:
-        found, home = stored(night, part.name), night.folder / part.name
-        is_open = found and (found.word != PASSED or found.evidence not in ({}, evidence_of(home)))
-        if is_open and not is_signed(home / REPORT):
+        ended, home = stored(night, part.name), night.folder / part.name
+        needs_judging = ended and (ended.word != PASSED or ended.evidence not in ({}, evidence_of(home)))
+        if needs_judging and not is_signed(home / REPORT):
             (home / nights.RESULT).unlink()
 
 
@@ -81,8 +88,8 @@ def step_folder(night: Night, part: Part, number: int) -> Path:
 
 def so_far(night: Night, part: Part) -> Result:
     """Return a part's result, or else what its steps have shown until now."""
-    if found := stored(night, part.name):
-        return found
+    if ended := stored(night, part.name):
+        return ended
     result = _of_steps(night, part, _ends(night, part))
     for run in _runs(night.folder / part.name) if isinstance(part, Experiments) else ():
         _add_failures(result, decide(run))
@@ -93,8 +100,8 @@ def so_far(night: Night, part: Part) -> Result:
 
 def concluded(night: Night, part: Part) -> Result:
     """Return a part's result, and store it if every step has ended."""
-    if found := stored(night, part.name):
-        return found
+    if ended := stored(night, part.name):
+        return ended
     ends, began = _ends(night, part), time.monotonic()
     result = _of_steps(night, part, ends)
     try:
@@ -116,11 +123,13 @@ def concluded(night: Night, part: Part) -> Result:
 
 
 def _ends(night: Night, part: Part) -> dict[Path, Ended | None]:
+    """Return how each step ended, by its folder; None if it has not."""
     folders = [step_folder(night, part, number) for number, _ in enumerate(part.steps(night.size), 1)]
     return {folder: nights.read(folder / ENDED, Ended) for folder in folders}
 
 
 def _of_steps(night: Night, part: Part, ends: dict[Path, Ended | None]) -> Result:
+    """Return the result that the steps' exit codes give, with links to their logs."""
     result, home = Result(), night.folder / part.name
     for folder, ended in ends.items():
         if ended:
@@ -136,7 +145,7 @@ def _of_steps(night: Night, part: Part, ends: dict[Path, Ended | None]) -> Resul
             for row in (row for row in _failing(decide(run)) if row.verdict == FAIL and row.experiment):
                 result.add(Criterion.STEPS_PASS, f"Before an interruption, {_worded(row)}")
     else:
-        pages = sorted(home.glob("step-*/*/index.html"))
+        pages = sorted(home.glob(f"step-*/*/{PAGE}"))
         result.links |= {page.parent.name: str(page.relative_to(night.folder)) for page in pages}
     return result
 
@@ -145,9 +154,8 @@ def _add_step(night: Night, part: Part, folder: Path, ended: Ended, result: Resu
     result.seconds += ended.seconds
     how = "took too long, and was stopped" if ended.code == TIMED_OUT else f"ended with exit code {ended.code}"
     why = ended.said or f"{folder.name} {how}; see its log."
-    if ended.tested != night.plan.tested and (
-        ended.tested or not isinstance(part, Experiments)
-    ):  # a run states its own
+    run_states_code = isinstance(part, Experiments) and not ended.tested  # `recorded.read` checks that
+    if ended.tested != night.plan.tested and not run_states_code:
         result.add(Criterion.SAME_CODE, f"{folder.name} ran with other code or options than this night.")
     if isinstance(part, Experiments):  # the combined report decides, unless something else went wrong
         if ended.code != 0 and ended.code not in [decide(run).code for run in _runs(folder.parent, folder.name)]:
@@ -178,6 +186,7 @@ def _add_failures(result: Result, outcome: Outcome) -> None:
 
 
 def _combine(night: Night, part: Experiments, result: Result) -> None:
+    """Combine the runs of a part's steps into its report, and add that report's findings to `result`."""
     home = night.folder / part.name
     report, log = home / REPORT, home / LOG
     result.not_run += [f"{name}: {why}" for name, why in part.left_out(night.size).items()]
@@ -191,10 +200,12 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
         for run in _runs(home):
             _add_failures(result, decide(run))
         raise PlatformError(steps.error_in(log) or f"its runs could not be combined (exit code {code})")
-    told = summary.read(report)
-    result.links = {REPORT: f"{part.name}/{REPORT}/index.html"} | result.links
-    result.said += filter(None, [f"{told.verdict}: {told.sentence}", told.comparison])
-    result.not_run += [f"{'; '.join(what)}: {why}" for why, what in (told.not_run | told.skipped_tests).items()]
+    first_page = summary.read(report)
+    result.links = {REPORT: f"{part.name}/{REPORT}/{PAGE}"} | result.links
+    result.said += filter(None, [f"{first_page.verdict}: {first_page.sentence}", first_page.comparison])
+    result.not_run += [
+        f"{'; '.join(what)}: {why}" for why, what in (first_page.not_run | first_page.skipped_tests).items()
+    ]
     result.known = [f"{name}: {why}" for name, why in outcome_words.excuses(outcome).items()]
     result.recorded, unmet = recorded.read(night, part, report)
     for rule, why in unmet.items():

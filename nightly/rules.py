@@ -1,4 +1,8 @@
-"""The rules that decide a part of a night, and the night's answer (docs/guides/nightly.md). They read no file."""
+"""The rules that decide a night (docs/guides/nightly.md). They read no file.
+
+A night consists of parts. A part passes if it meets every `Criterion`. The parts' results then give the `Reply` to each
+of the night's two questions: is the platform fit for release, and does BlinkChaos still work?
+"""
 
 from __future__ import annotations
 

@@ -34,6 +34,7 @@ def crashes_for(experiments: Sequence[Experiment]) -> set[str]:
 
 @cache
 def _compared() -> list[tuple[str, set[str]]]:
+    """Return each crash experiment with the switchovers that a promise says are quicker than it."""
     return [(crash, {*each.experiments}) for each in promises.load() if (crash := each.arguments.get("crash"))]
 
 

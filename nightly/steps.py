@@ -1,4 +1,8 @@
-"""Runs one step of a night, and keeps its log, its runs and its exit code in the step's folder."""
+"""Runs one step of a night, and keeps its log, its runs and its exit code in the step's folder.
+
+A step is a few commands, such as `chaosblink run` or `make test-long`. Those write their runs to reports/runs as usual,
+and the step moves them into its folder afterwards.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +29,11 @@ from nightly import nights
 from nightly.parts import CHAOSBLINK, NAME, Experiments, Part, Search, Step
 
 LOG, ENDED, INTERRUPTED = "log.txt", "ended.json", "interrupted"
+"""A step's log, the file that says how it ended, and the prefix for the folders of interrupted attempts."""
 TIMED_OUT = 124
+"""The exit code of a command that took too long, as with `timeout`."""
 CREATOR = f"a night in {ROOT}"
+"""Recorded in a platform that a night starts, so that a night never removes the user's own."""
 _OWN_PLATFORM = f"--name={NAME}"
 _CTRL_C = (130, -signal.SIGINT, -signal.SIGTERM)
 """The exit codes of a command that was interrupted, as at a shutdown that reaches it before the night."""
@@ -45,6 +52,7 @@ class Ended:
     code: int | None
     seconds: float = 0
     said: str = ""
+    """The line of its log that says how it ended."""
     tested: nights.Tested | None = None
     """What the night that ran it was testing; the step may come from another machine."""
 
@@ -59,8 +67,8 @@ def is_due(part: Part, folder: Path) -> bool:
 def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     """Run a step. If it was interrupted before, that attempt is kept beside it."""
     _check_code(tested)
-    is_left = any(_OWN_PLATFORM in each for each in step.commands) and state_of(NAME).exists()
-    if is_left and creator.recorded_in(state_of(NAME)) != CREATOR:
+    platform_exists = any(_OWN_PLATFORM in each for each in step.commands) and state_of(NAME).exists()
+    if platform_exists and creator.recorded_in(state_of(NAME)) != CREATOR:
         raise PlatformError(
             f"a night needs the name {NAME!r}, and did not create the platform that has it: "
             f"remove that with `chaosblink down --name {NAME}`, and give yours another --name"
@@ -77,16 +85,16 @@ def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     log, before, began = folder / LOG, set(RUNS.glob("*")), time.monotonic()
     log.touch()
     try:
-        if is_left:  # by a killed night
+        if platform_exists:  # a killed night has left it
             call([*CHAOSBLINK, "down", "--target=local", _OWN_PLATFORM], log, _CLEAN_UP_S)
-        words = error_in if isinstance(part, Experiments | Search) else last_words
-        ends = [(call(command, log, step.within_s), words(log)) for command in step.commands]
+        last_line = error_in if isinstance(part, Experiments | Search) else last_words
+        ends = [(call(command, log, step.within_s), last_line(log)) for command in step.commands]
     finally:
         with undisturbed():
             _take_runs(set(RUNS.glob("*")) - before, folder)
-    code, said = next((end for end in ends if end[0]), ends[-1])
+    code, line = next((end for end in ends if end[0]), ends[-1])
     _check_code(tested)
-    nights.write(folder / ENDED, Ended(code, round(time.monotonic() - began, 1), said, tested))
+    nights.write(folder / ENDED, Ended(code, round(time.monotonic() - began, 1), line, tested))
 
 
 def _check_code(tested: nights.Tested) -> None:
@@ -98,7 +106,7 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
     """Run a command and return its exit code. It gets Ctrl-C if it takes too long, or if the night ends or dies."""
     own = {creator.VARIABLE: CREATOR} if _OWN_PLATFORM in command else {}
     with (
-        postponed() as noted,
+        postponed() as interrupts,
         log.open("a") as output,
         subprocess.Popen(
             ["setpriv", "--pdeathsig=INT", *command],
@@ -112,8 +120,8 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
     ):
         try:
             with suppress(Timeout):
-                until(lambda: noted or process.poll() is not None, within_s, "the command ends", every=0.05)
-                if noted or process.returncode in _CTRL_C:
+                until(lambda: interrupts or process.poll() is not None, within_s, "the command ends", every=0.05)
+                if interrupts or process.returncode in _CTRL_C:
                     raise KeyboardInterrupt
                 return process.returncode
         finally:

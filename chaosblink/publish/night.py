@@ -1,4 +1,9 @@
-"""Signs a whole night: the reports of its parts, the rules that those parts did not meet, and its page."""
+"""Signs a night, which is the folder that `make nightly` writes (docs/guides/nightly.md).
+
+A night answers questions, such as "Is the platform fit for release?", from the results of its parts. A part may have a
+chaos run in its folder `report`. The signer must waive each promise that such a run broke, and each of the night's own
+rules that a part did not meet. The engine does not import `nightly`, so this module has its own small records.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -15,6 +21,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.publish import signing
 from chaosblink.publish.outputs import mirror
 from chaosblink.recording import snapshot
+from chaosblink.recording.files import PAGE, SUMMARY, VERDICTS
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.recording.verdicts import FAIL, PASS, Verdict
 from chaosblink.report.page import rendered
@@ -22,20 +29,34 @@ from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, Scope
 from chaosblink.system import text_files
 
-_PAGE, _PLACE = "index.html", "<!-- decision -->"
-_EVIDENCE = ("*/ended.json", "*/*/verdicts.json", "report/verdicts.json")
+_PLACE = "<!-- decision -->"
+"""Marks where the decision goes on the night's page."""
+_EVIDENCE = ("*/ended.json", f"*/*/{VERDICTS}", f"report/{VERDICTS}")
+"""The files in a part's folder from which its result is made."""
+_STEPS_PASS = "steps-pass"
+"""The night's rule that a part's commands succeed."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Part:
+    """A part's result: see `nightly.results.Result`."""
+
     word: str
     links: dict[str, str]
     unmet: dict[str, str] = field(default_factory=dict)
     evidence: dict[str, str] = field(default_factory=dict)
 
+    def unmet_rules(self, has_failing_promise: bool) -> dict[str, str]:
+        """Return the reason for each rule that it did not meet. Release 0.5.0 stored only the part's word."""
+        if self.unmet or self.word == "PASSED" or has_failing_promise:
+            return self.unmet
+        return {_STEPS_PASS: self.word}
+
 
 @dataclass(frozen=True, slots=True)
 class _Answer:
+    """A question of the night: see `nightly.page.AnsweredQuestion`."""
+
     question: str
     answer: str
     parts: dict[str, _Part]
@@ -60,19 +81,19 @@ def evidence_of(part: Path) -> dict[str, str]:
 
 def sign(night: Path, decision: Decision, key: Path) -> Decision:
     """Sign a night and return the decision with its scope; the folder changes only once the signature exists."""
-    with _at_rest(night), tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
+    with _locked(night), tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
         files = signing.files_to_sign(night, decision)
-        if _PAGE not in files or _PLACE not in (page := text_files.read_text(night / _PAGE)):
+        if PAGE not in files or _PLACE not in (page := text_files.read_text(night / PAGE)):
             raise PlatformError(f"{night} has no page that can be signed: write it with the night's --page-only")
-        decision = _decided(night, snapshot.read(night / "summary.json", _Summary), decision)
+        decision = _decided(night, snapshot.read(night / SUMMARY, _Summary), decision)
         draft = mirror(night, Path(scratch))
-        text_files.write_text(draft / _PAGE, page.replace(_PLACE, rendered("decision.html.j2", decision=decision)))
+        text_files.write_text(draft / PAGE, page.replace(_PLACE, rendered("decision.html.j2", decision=decision)))
         signing.seal(draft, night, files, decision, key)
     return decision
 
 
 @contextmanager
-def _at_rest(night: Path) -> Iterator[None]:
+def _locked(night: Path) -> Iterator[None]:
     """Hold the lock of the nights' folder, so that no night writes meanwhile."""
     with ExitStack() as stack:
         if (lock := night.resolve().with_name(".lock")).exists():
@@ -86,36 +107,35 @@ def _at_rest(night: Path) -> Iterator[None]:
 def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
     """Check the decision against each part by itself, because a known failure has another figure in each."""
     judged = [_judged(night, name, part, decision) for each in summary.answers for name, part in each.parts.items()]
-    signing.check_names(decision, [row for _, rows in judged for row in rows])
-    for own, rows in judged:
-        signing.check_waivers(own, rows)
-    scope = _joined([own.scope for own, _ in judged if own.scope])
+    signing.check_names(decision, [verdict for _, verdicts in judged for verdict in verdicts])
+    for of_part, verdicts in judged:
+        signing.check_waivers(of_part, verdicts)
+    scope = _joined([of_part.scope for of_part, _ in judged if of_part.scope])
     groups = [each.whole_group for each in summary.answers if each.whole_group]
     tested = [line for each in summary.answers for line in each.tested]  # these name their parts
     scope = replace(scope, experiments=[*scope.experiments, *groups], tested=tested or scope.tested)
     answers = [f"{each.question} {each.answer}" for each in summary.answers if each.parts]
     return replace(
         decision,
-        waivers=list(dict.fromkeys(waiver for own, _ in judged for waiver in own.waivers)),
+        waivers=list(dict.fromkeys(waiver for of_part, _ in judged for waiver in of_part.waivers)),
         scope=replace(scope, warnings=[*scope.warnings, f"The night is {summary.result}: {summary.about}", *answers]),
     )
 
 
 def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[Decision, list[Verdict]]:
-    """Return the decision on one part, and the rows that may need a waiver."""
+    """Return the decision on one part, and the verdicts that may need a waiver."""
     if part.evidence and part.evidence != evidence_of(night / name):
         raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
-    rows: list[Verdict] = []
-    unmet, explained = part.unmet, part.word == "PASSED"
+    verdicts: list[Verdict] = []
+    has_failing_promise = False
     if "report" in part.links:
         check_folder(night / name / "report")
         with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-            _, decision, outcome = signing.judge_again(night / name / "report", Path(scratch), decision)
-        rows, explained = [*outcome.verdicts, *outcome.grounds.overruled], explained or bool(outcome.failing)
-    if not unmet and not explained:  # release 0.5.0 stored no rules
-        unmet = {"steps-pass": part.word}
-    own = [Verdict.without_figures(name, rule, "", FAIL, why) for rule, why in unmet.items()]
-    return decision, [*rows, *own] or [Verdict.without_figures(name, "steps-pass", "", PASS, "")]
+            draft = signing.judge_again(night / name / "report", Path(scratch), decision)
+        decision, verdicts, has_failing_promise = draft.decision, draft.verdicts, bool(draft.outcome.failing)
+    unmet = part.unmet_rules(has_failing_promise)
+    verdicts += [Verdict.without_figures(name, rule, "", FAIL, why) for rule, why in unmet.items()]
+    return decision, verdicts or [Verdict.without_figures(name, _STEPS_PASS, "", PASS, "")]
 
 
 def _joined(scopes: list[Scope]) -> Scope:
@@ -123,12 +143,20 @@ def _joined(scopes: list[Scope]) -> Scope:
     joined = asdict(Scope([], {}, {}))
     for scope in sorted(scopes, key=lambda each: max(each.rounds.values(), default=0), reverse=True):
         for name, value in asdict(scope).items():
-            if isinstance(value, str):
-                joined[name] = value if joined[name] in ("", value) else f"{joined[name]} and {value}"
-            elif isinstance(value, list):
-                joined[name] = list(dict.fromkeys([*joined[name], *value]))
-            else:
-                for key, inner in value.items():
-                    was = joined[name].get(key)
-                    joined[name][key] = inner if was is None else was + inner if isinstance(was, list) else was
+            joined[name] = _merged(joined[name], value)
     return msgspec.convert(joined, Scope)
+
+
+def _merged(first: Any, second: Any) -> Any:
+    """Merge one field of two scopes. Texts and lists are joined; of two figures for one key, the first stays."""
+    if isinstance(first, str):
+        return second if first in ("", second) else f"{first} and {second}"
+    if isinstance(first, list):
+        return list(dict.fromkeys([*first, *second]))
+    merged = dict(first)
+    for key, value in second.items():
+        if key not in merged:
+            merged[key] = value
+        elif isinstance(value, list):
+            merged[key] = merged[key] + value
+    return merged

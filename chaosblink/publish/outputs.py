@@ -20,9 +20,10 @@ import click
 
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
-from chaosblink.publish.earlier import Earlier, comparison_of, without_headline
+from chaosblink.publish.earlier import Earlier, comparison_of
+from chaosblink.publish.snapshots import without_headline
 from chaosblink.recording import snapshot, summary_file
-from chaosblink.recording.files import SUMMARY, SUMMARY_MARKDOWN
+from chaosblink.recording.files import FIGURES, SIGNATURE, STATEMENT, SUMMARY, SUMMARY_MARKDOWN, TREND
 from chaosblink.recording.recorded_run import Run, read_run
 from chaosblink.report import comparison_view, conditions, served
 from chaosblink.report.experiment_view import experiment_view
@@ -39,7 +40,6 @@ from chaosblink.report.verdict_view import folds
 from chaosblink.report.wording import View
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
-from chaosblink.signoff.files import SIGNATURE, STATEMENT
 from chaosblink.signoff.signature import Decision, check_unsigned, sealed
 from chaosblink.system import text_files
 
@@ -132,11 +132,11 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
 
     # 4. Write what CI and later runs read.
     junit(folder, outcome)
-    snapshot.write(folder / snapshot.FIGURES, figures_of_run)
+    snapshot.write(folder / FIGURES, figures_of_run)
     if earlier:
         earlier.attach(folder, figures_of_run)
-    runs = trend.until(trend.entry(figures_of_run), trend.read(folder / trend.TREND))
-    trend.write(folder / trend.TREND, runs)
+    runs = trend.until(trend.entry(figures_of_run), trend.read(folder / TREND))
+    trend.write(folder / TREND, runs)
 
     # 5. Write what people read.
     summary = summary_of(judged, outcome)

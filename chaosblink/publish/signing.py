@@ -1,4 +1,7 @@
-"""Signs a run: checks the decision against the verdicts, puts it on the page, and signs the folder with that page."""
+"""Signs a run: checks the release decision against the verdicts, puts it on the page, and signs the folder.
+
+All of that happens in a draft, which is a temporary copy of the folder. The run changes only once the signature exists.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from textwrap import shorten
 
@@ -16,16 +19,16 @@ from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import JUDGED, Outcome, decide
 from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
 from chaosblink.publish.outputs import mirror, render
-from chaosblink.recording.files import read_object
+from chaosblink.recording.files import ROUND, SIGNATURE, STATEMENT, VERDICTS, read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.run_facts import CHART, IMAGES
 from chaosblink.recording.snapshot import rate_in
-from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, SUITES, UNKNOWN, Verdict
 from chaosblink.recording.waivers import LONGEST_TEXT, is_text
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import pairs, tested
 from chaosblink.signoff import signature
-from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
+from chaosblink.signoff.files import SPECIAL, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement
 from chaosblink.system import schemas, text_files
 
@@ -35,19 +38,33 @@ _MOST_SKIPPED = 0.1
 """A signature rests on conformance only if at most this share of the tests that apply was not run."""
 
 
+@dataclass(frozen=True, slots=True)
+class Draft:
+    """A temporary copy of a run that was judged again."""
+
+    folder: Path
+    decision: Decision
+    """The signer's decision, with the run's scope and a waiver for each known failure."""
+    outcome: Outcome
+
+    @property
+    def verdicts(self) -> list[Verdict]:
+        """Every verdict that may need a waiver, including those that other promises have overruled."""
+        return [*self.outcome.verdicts, *self.outcome.grounds.overruled]
+
+
 def sign(run: Path, decision: Decision, key: Path) -> Decision:
     """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
     check_folder(run)
     files = files_to_sign(run, decision)
     with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-        draft, decision, outcome = judge_again(run, Path(scratch), decision)
-        rows = [*outcome.verdicts, *outcome.grounds.overruled]
-        check_names(decision, rows)
-        check_waivers(decision, rows)
-        with _naming(run, draft):
-            render(draft, decision=decision)
-        seal(draft, run, files, decision, key)
-    return decision
+        draft = judge_again(run, Path(scratch), decision)
+        check_names(draft.decision, draft.verdicts)
+        check_waivers(draft.decision, draft.verdicts)
+        with _naming(run, draft.folder):
+            render(draft.folder, decision=draft.decision)
+        seal(draft.folder, run, files, draft.decision, key)
+    return draft.decision
 
 
 def files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
@@ -57,25 +74,25 @@ def files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
     if not os.access(folder, os.W_OK):
         raise PlatformError(f"{folder} is not writable: sign a copy of it")
     files = digests(folder)
-    if special := [name for name, kind in files.items() if kind == SPECIAL]:
+    if special := [name for name, sha256 in files.items() if sha256 == SPECIAL]:
         raise PlatformError(f"{folder / special[0]} is a {SPECIAL}: remove it, or sign a copy made with `cp -rL`")
     return files
 
 
-def judge_again(run: Path, scratch: Path, decision: Decision) -> tuple[Path, Decision, Outcome]:
-    """Judge a draft of the run again. Return it, the decision with its known failures and scope, and the outcome."""
+def judge_again(run: Path, scratch: Path, decision: Decision) -> Draft:
+    """Judge a copy of the run in `scratch`; PlatformError if that does not give the stored verdicts."""
     draft = mirror(run, scratch)
     with _naming(run, draft):
-        shown = _words(verdicts_of(draft, []))
+        stored = _by_key(verdicts_of(draft, []))
         write_verdicts(draft)
-    rows = verdicts_of(draft, [])
-    judged = _words(rows)
-    if other := [name for name in shown if judged.get(name) != shown[name]]:
+    verdicts = verdicts_of(draft, [])
+    judged = _by_key(verdicts)
+    if other := [name for name in stored if judged.get(name) != stored[name]]:
         step = "run `chaosblink report` on it and read the report again"
         raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
-    outcome = decide(draft, rows)
-    scope = completed(replace(scope_of(rows), warnings=outcome_words.warnings(outcome)), draft)
-    return draft, replace(_with_known(decision, outcome), scope=scope), outcome
+    outcome = decide(draft, verdicts)
+    scope = completed(replace(scope_of(verdicts), warnings=outcome_words.warnings(outcome)), draft)
+    return Draft(draft, replace(_with_known(decision, outcome), scope=scope), outcome)
 
 
 @contextmanager
@@ -90,7 +107,7 @@ def _naming(run: Path, draft: Path) -> Iterator[None]:
 def seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
     """Sign the folder's `files` and those of its draft, and then move the draft's changes into it."""
     written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
-    signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
+    signed = {name: sha256 for name, sha256 in (files | written).items() if not is_litter(name, sha256)}
     signature.sign(draft, Statement(decision, signed, digests_with_lf(draft, signed)), key)
     _install(draft, folder, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
 
@@ -105,17 +122,21 @@ def _with_known(decision: Decision, outcome: Outcome) -> Decision:
     return replace(decision, waivers=[*decision.waivers, *added])
 
 
-def scope_of(rows: list[Verdict]) -> Scope:
+def scope_of(verdicts: list[Verdict]) -> Scope:
     """Return the experiments that a signature can rest on, and the promises without a result."""
     without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
-    for row in rows:
-        if (reasons := without.get(row.verdict)) is not None:
-            reasons.setdefault(row.why or "no reason was given", []).append(row.key)
-    ran = {row.experiment for row in rows if row.experiment and row.verdict not in (NOT_RUN, UNKNOWN)}
-    tests = [row.verdict for row in rows if row.is_conformance and not row.is_for_other_platforms]
+    for verdict in verdicts:
+        if (reasons := without.get(verdict.verdict)) is not None:
+            reasons.setdefault(verdict.why or "no reason was given", []).append(verdict.key)
+    ran = {
+        verdict.experiment for verdict in verdicts if verdict.experiment and verdict.verdict not in (NOT_RUN, UNKNOWN)
+    }
+    tests = [verdict.verdict for verdict in verdicts if verdict.is_conformance and not verdict.is_for_other_platforms]
     if tests.count(NOT_RUN) > _MOST_SKIPPED * len(tests):
-        ran.discard("conformance")
-    proven = {row.experiment for row in rows if row.promise == _LOAD_IS_SENT and row.verdict == PASS}
+        ran.discard(SUITES)
+    proven = {
+        verdict.experiment for verdict in verdicts if verdict.promise == _LOAD_IS_SENT and verdict.verdict == PASS
+    }
     return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
 
 
@@ -123,25 +144,42 @@ def completed(scope: Scope, folder: Path) -> Scope:
     """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
     run, rounds, loads, rates = read_run(folder), {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
-        every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
-        ended = [each for each in every if each and not each.get("ended_early")]
-        starts = {each.get("monotonic_ns", place) for place, each in enumerate(ended) if not each.get("repeats")}
+        every = [read_object(file, {}) for file in sorted((folder / name).glob(f"round-*/{ROUND}"))]
+        ended = [facts for facts in every if facts and not facts.get("ended_early")]
+        starts = {facts.get("monotonic_ns", place) for place, facts in enumerate(ended) if not facts.get("repeats")}
         rounds[name] = len(starts)  # a copy of a round is not another round
-        loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
-        rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
-    tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
-    subject, about = str(run.facts.get("subject") or ""), list(filter(None, [tested(run.facts)]))
-    scope = replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=about)
-    return replace(scope, chart=dict(pairs(run.facts.get(CHART))), images=_images(run))
+        loads[name] = ", then ".join(dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load")))
+        rates[name] = min((facts.get("offered") or rate_in(str(facts.get("load"))) for facts in ended), default=0)
+    return replace(
+        scope,
+        subject=str(run.facts.get("subject") or ""),
+        tool=", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name)),
+        rounds=rounds,
+        loads=loads,
+        rates=rates,
+        tested=list(filter(None, [tested(run.facts)])),
+        chart=dict(pairs(run.facts.get(CHART))),
+        images=_images(run),
+    )
+
+
+def upgraded(signed: Scope, run: Path) -> Scope:
+    """Return a signed scope with the fields that earlier releases did not sign, read from its unchanged run."""
+    if signed.tool and signed.tested:
+        return signed
+    recorded = completed(signed, run)
+    if signed.experiments and not signed.tool:
+        return recorded
+    return replace(signed, tested=signed.tested or recorded.tested)
 
 
 def _images(run: Run) -> dict[str, list[str]]:
     """Return the digests of each image that ran, in any shard."""
-    found: dict[str, set[str]] = {}
+    by_image: dict[str, set[str]] = {}
     for facts in run.facts_with_shards:
         for name, ran in facts.get(IMAGES, {}).items():
-            found.setdefault(name, set()).update(ran)
-    return {name: sorted(ran) for name, ran in found.items()}
+            by_image.setdefault(name, set()).update(ran)
+    return {name: sorted(ran) for name, ran in by_image.items()}
 
 
 def _install(draft: Path, run: Path, files: list[str]) -> None:
@@ -151,8 +189,9 @@ def _install(draft: Path, run: Path, files: list[str]) -> None:
             copy.replace(run / copy.name)
 
 
-def _words(rows: list[Verdict]) -> dict[str, str]:
-    return {row.key: row.verdict for row in rows}
+def _by_key(verdicts: list[Verdict]) -> dict[str, str]:
+    """Return the word of each verdict by its `experiment/promise`."""
+    return {verdict.key: verdict.verdict for verdict in verdicts}
 
 
 def _check_wording(decision: Decision) -> None:
@@ -174,28 +213,30 @@ def _check_wording(decision: Decision) -> None:
             )
 
 
-def check_names(decision: Decision, rows: list[Verdict]) -> None:
+def check_names(decision: Decision, verdicts: list[Verdict]) -> None:
     """Raise PlatformError if a waiver names no promise of the run."""
-    words = _words(rows)
+    words = _by_key(verdicts)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
             hint = schemas.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
-            raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
+            raise PlatformError(f"the run has no promise {waiver.promise}{hint or f'; {VERDICTS} lists them'}")
 
 
-def check_waivers(decision: Decision, rows: list[Verdict]) -> None:
+def check_waivers(decision: Decision, verdicts: list[Verdict]) -> None:
     """Raise PlatformError if the run is accepted although a promise that was not kept has no waiver."""
     if not decision.accepted:
         return
-    words = _words(rows)
+    words = _by_key(verdicts)
     if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
-    repeated = {row.key for row in rows if row.measured.follows_promises}
-    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
-    if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
-        named = names([key.lstrip("/") for key in left])
-        if why := next((row.why for row in rows if row.key in left and row.verdict == UNKNOWN), ""):
+    repeated = {verdict.key for verdict in verdicts if verdict.measured.follows_promises}
+    not_kept = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
+    if unwaived := [key for key in not_kept if not any(waiver.covers(key) for waiver in decision.waivers)]:
+        named = names([key.lstrip("/") for key in unwaived])
+        if why := next(
+            (verdict.why for verdict in verdicts if verdict.key in unwaived and verdict.verdict == UNKNOWN), ""
+        ):
             named += f" (could not be judged: {shorten(why, LONGEST_TEXT)})"
-        elif all(words[key] == NOT_TIMED for key in left):
+        elif all(words[key] == NOT_TIMED for key in unwaived):
             named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
         raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

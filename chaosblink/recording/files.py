@@ -38,10 +38,20 @@ PAGE, SUMMARY_MARKDOWN, JUNIT = "index.html", "summary.md", "junit.xml"
 """The report for people, its first page for a CI job, and the verdicts as test results."""
 STATEMENT, SIGNATURE = "signoff.json", "signoff.json.sig"
 """The release decision with the digest of every other file, and its SSH signature."""
+FIGURES, BASELINE = "figures.json", "baseline.json"
+"""The run's own figures, and those of the run that it is compared with: see `snapshot`."""
+TREND = "trend.jsonl"
+"""The runs that the page's trend shows, this one last."""
 HIGHEST_LOAD = "highest-load.json"
 """The steps and the result of `run --find-load`."""
 ROUND_FOLDERS = "*/round-*"
 """The pattern of the rounds' folders."""
+
+# In other folders that hold figures or a signature
+FIRST_FIGURES = "first.json"
+"""In the folder of `--gate`: the figures of its first run, or of the last one that needed a signature to pass."""
+NIGHT = "night.json"
+"""The plan of `make nightly`. It makes a folder a night, whose signature covers all runs inside it."""
 
 # In every round's folder
 ROUND = "round.json"

@@ -1,4 +1,8 @@
-"""A run's figures and conditions without its recordings: all that a later run needs to compare itself with it."""
+"""Defines a run's snapshot: its figures and conditions without its recordings, as figures.json stores them.
+
+A later run needs nothing else to compare itself with it. Early releases stored fewer fields. The properties of
+`Snapshot` make up for those, so that no other module asks how old a snapshot is.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +20,6 @@ from chaosblink.recording.run_facts import is_cluster
 from chaosblink.system import text_files
 from chaosblink.system.redaction import redacted_values
 
-FIGURES, BASELINE = "figures.json", "baseline.json"
-"""In a run's folder: its own snapshot, and that of the run it is compared with."""
 NO_VERSION = "not told"
 """What a run records for a server that does not report its version."""
 GENERATED_VALUES = ("tls.caBundle", "tls.caChecksum", "tls.certificates")
@@ -35,6 +37,7 @@ class Figure:
     bound: float | None
     verdict: str
     rounds: list[float | None]
+    """The value in each round, or None if it was not measured. A test has no rounds."""
     sampled: bool
     about_data: bool = False
 
@@ -43,6 +46,16 @@ class Figure:
         """The rounds that have a figure."""
         return [value for value in self.rounds if value is not None]
 
+    @property
+    def is_in_ms(self) -> bool:
+        """Whether its unit is a time."""
+        return self.unit.startswith("ms")
+
+    @property
+    def is_time(self) -> bool:
+        """Whether it is a time that rounds have measured, and not one that follows from the settings."""
+        return self.sampled and bool(self.known) and self.is_in_ms
+
 
 @dataclass(frozen=True, slots=True)
 class Experiment:
@@ -50,9 +63,13 @@ class Experiment:
 
     title: str
     answers: dict[str, str]
+    """The row's cells in words: `writes`, `logins` and `data`."""
     configured_ms: float | None = None
+    """The longest outage that the servers' settings allow."""
     pace: float | None = None
+    """How many times as long a fixed piece of work took as on the reference machine."""
     others: float | None = None
+    """The share of the machine that other programs used."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +78,7 @@ class Snapshot:
 
     name: str
     wall: str
+    """When the run began, in ISO 8601."""
     seed: str
     target: str
     commit: str
@@ -92,6 +110,16 @@ class Snapshot:
         return self.verdict or headline_of(figure.verdict for figure in self.figures.values())
 
     @property
+    def judged_experiments(self) -> set[str]:
+        """The experiments that have figures. The conformance suites count as one."""
+        return {figure.experiment for figure in self.figures.values()}
+
+    @property
+    def has_current_promises(self) -> bool:
+        """Whether its promises still exist under the same ids. Releases before 0.6.0 had others."""
+        return self.rules is not None
+
+    @property
     def chosen_values(self) -> dict[str, str]:
         """The values without the generated ones, which would show as a change in every run."""
         return {name: value for name, value in self.values.items() if name not in GENERATED_VALUES}
@@ -119,9 +147,9 @@ def rate_in(load: str, capacity: float | None = None) -> float:
 
 def headline_of(verdicts: Iterable[str]) -> str:
     """Return the word for a run with these verdicts."""
-    found = set(verdicts)
+    present = set(verdicts)
     words = {"fail": "BROKEN", "unknown": "UNKNOWN", "not timed": "INCONCLUSIVE", "pass": "KEPT"}
-    return next((word for verdict, word in words.items() if verdict in found), "UNKNOWN")
+    return next((word for verdict, word in words.items() if verdict in present), "UNKNOWN")
 
 
 def other_rates(old: dict[str, str], new: dict[str, str]) -> list[str]:
@@ -142,7 +170,7 @@ def other_versions(old: dict[str, str], new: dict[str, str]) -> list[str]:
     return [name for name in sorted(old | new) if old.get(name, NO_VERSION) != new.get(name, NO_VERSION)]
 
 
-def read(file: Path, kind: type[Stored]) -> Stored:
+def read(file: Path, record: type[Stored]) -> Stored:
     """Return the dataclass that a JSON file holds; FileError if it holds something else."""
     try:
         content = text_files.read_json(file)
@@ -152,7 +180,7 @@ def read(file: Path, kind: type[Stored]) -> Stored:
     if isinstance(content, dict) and "values" in content:  # 0.7.0 stored the secrets in commands
         content["values"] = redacted_values(content["values"])
     try:
-        return msgspec.convert(content, kind)
+        return msgspec.convert(content, record)
     except msgspec.ValidationError as error:
         raise text_files.FileError(f"{file} is damaged ({error}): restore or remove it") from None
 

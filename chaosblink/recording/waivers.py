@@ -1,4 +1,8 @@
-"""Defines the two ways to accept a broken promise: a waiver in a signature, and an entry of `--known`."""
+"""Defines the two ways to accept a broken promise for a time.
+
+A `Waiver` is part of a signed release decision. A `KnownFailure` is an entry of the list that a team passes to
+`run --known`, so that CI stays green. Signing a run turns its known failures into waivers.
+"""
 
 from __future__ import annotations
 
@@ -73,5 +77,5 @@ class KnownFailure(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit
 
 
 def is_text(character: str) -> bool:
-    """Return whether a character is no control; no-break spaces and the joiners in names and emoji are text."""
+    """Return whether a character is safe to print. No-break spaces and the joiners in names and emoji are."""
     return character.isprintable() or unicodedata.category(character) == "Zs" or character in "\u200c\u200d"

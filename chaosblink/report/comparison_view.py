@@ -18,8 +18,6 @@ from chaosblink.report.wording import NO_FIGURE, View, amount, counted
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,
-    LEAST_MS,
-    LEAST_SHARE,
     NEW,
     NOT_RUN,
     SAME,
@@ -28,9 +26,10 @@ from chaosblink.signoff.comparison import (
     WORSE,
     Change,
     Comparison,
-    rounds_against,
+    good_rounds,
 )
 from chaosblink.signoff.rank_test import ALPHA
+from chaosblink.signoff.slowdown import LEAST_MS, LEAST_SHARE
 from chaosblink.signoff.trend import Entry
 from chaosblink.system.subject import shortened
 
@@ -86,7 +85,7 @@ def doubt(compared: Comparison, *, partial: bool, few_rounds: bool) -> str:
     if (few := compared.of(TOO_FEW)) and not few_rounds:
         old = min(len(each.old.known) for each in few if each.old)
         new = min(len(each.new.known) for each in few if each.new)
-        needed = max(compared.needed, rounds_against(compared.old)[0])
+        needed = max(compared.needed, good_rounds(compared.old))
         which = "the new run" if old >= needed else "the old run" if new >= needed else "both runs"
         step = f"repeat {which} with --rounds {needed}, or accept that with --few-rounds"
         return f"too few rounds to rule out a slowdown ({old} before, {new} now); {step}"

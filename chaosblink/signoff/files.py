@@ -1,4 +1,8 @@
-"""Takes the digests of a run's files, and tells real changes from what archives, git and file managers do to them."""
+"""Takes the digests of a run's files for its signature, and later finds the files that have changed.
+
+Archives, git and file managers also alter a folder: they add litter such as `.DS_Store`, convert line ends, and spell
+accented names differently. Those differences are harmless, and do not break a signature.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +12,13 @@ import stat
 import unicodedata
 from collections.abc import Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
+from chaosblink.recording.files import SIGNATURE, STATEMENT
 
-STATEMENT, SIGNATURE = "signoff.json", "signoff.json.sig"
 FOLDER, SPECIAL = "folder", "link or special file"
-"""In place of a digest."""
+"""What stands in place of a digest for a path that is no regular file."""
 CHANGED, ADDED, REMOVED = "changed", "added", "removed"
 IGNORED, LINE_ENDS = "ignored", "other line ends"
 HARMLESS = (IGNORED, LINE_ENDS)
@@ -29,6 +34,14 @@ ARCHIVE_LITTER = re.compile(r"__MACOSX(/(?!round-).*)?")
 """The folders in which macOS zips its `._` files; `round-` directly below would be judged as a round."""
 
 
+class FileChange(NamedTuple):
+    """How one path differs from what was signed."""
+
+    what: str
+    """CHANGED, ADDED, REMOVED, or one of HARMLESS."""
+    name: str
+
+
 def digest(path: Path) -> str:
     """Return a file's SHA-256; links are not followed, and pipes and devices are not opened."""
     mode = path.lstat().st_mode
@@ -40,61 +53,66 @@ def digest(path: Path) -> str:
 
 def digest_with_lf(path: Path) -> str:
     """Return the SHA-256 of a regular file with LF in place of CRLF; empty for a binary one, which git leaves alone."""
-    found = hashlib.sha256()
+    sha256 = hashlib.sha256()
     with path.open("rb") as file:
         for line in file:
             if b"\0" in line:
                 return ""
-            found.update(line.replace(b"\r\n", b"\n"))
-    return found.hexdigest()
+            sha256.update(line.replace(b"\r\n", b"\n"))
+    return sha256.hexdigest()
 
 
 def digests(run: Path) -> dict[str, str]:
     """Return the digest of everything in a folder except the signature's own two files."""
-    found, waiting = {}, [run]
+    by_name, folders = {}, [run]
     try:
-        while waiting:
-            for path in waiting.pop().iterdir():
-                kind = found[path.relative_to(run).as_posix()] = digest(path)
-                if kind == FOLDER:
-                    waiting.append(path)
+        while folders:
+            for path in folders.pop().iterdir():
+                name = path.relative_to(run).as_posix()
+                by_name[name] = digest(path)
+                if by_name[name] == FOLDER:
+                    folders.append(path)
     except OSError as error:
         raise PlatformError(f"{error.filename} cannot be read: {error.strerror}; check its permissions") from None
-    return {name: found[name] for name in sorted(found) if name not in (STATEMENT, SIGNATURE)}
+    return {name: by_name[name] for name in sorted(by_name) if name not in (STATEMENT, SIGNATURE)}
 
 
-def digests_with_lf(run: Path, found: Mapping[str, str]) -> dict[str, str]:
-    """Return `digest_with_lf` of those files among `found` that contain CRLF."""
-    every = {name: digest_with_lf(run / name) for name, kind in found.items() if kind not in (FOLDER, SPECIAL)}
-    return {name: each for name, each in every.items() if each not in ("", found[name])}
+def digests_with_lf(run: Path, plain: Mapping[str, str]) -> dict[str, str]:
+    """Return `digest_with_lf` of each file that contains CRLF. `plain` has the files' ordinary digests."""
+    regular = [name for name in plain if plain[name] not in (FOLDER, SPECIAL)]
+    converted = {name: digest_with_lf(run / name) for name in regular}
+    return {name: sha256 for name, sha256 in converted.items() if sha256 not in ("", plain[name])}
 
 
-def is_litter(name: str, kind: str) -> bool:
-    """Return whether a path with this digest was left by a tool, and so is neither signed nor a change."""
-    if kind == FOLDER:
+def is_litter(name: str, its_digest: str) -> bool:
+    """Return whether a path was left by a tool, and so is neither signed nor a change."""
+    if its_digest == FOLDER:
         return bool(ARCHIVE_LITTER.fullmatch(name))
-    return kind != SPECIAL and bool(LITTER.fullmatch(name.rpartition("/")[2]))
+    return its_digest != SPECIAL and bool(LITTER.fullmatch(name.rpartition("/")[2]))
 
 
-def differences(run: Path, then: Mapping[str, str], with_lf: Mapping[str, str]) -> list[tuple[str, str]]:
-    """List how each path differs from the signed ones; not removed empty folders, which archives often drop."""
-    now, found = digests(run), []
-    gone = {name: kind for name, kind in then.items() if name not in now}
-    respelt = {_composed(name): name for name in gone}
-    for name, kind in now.items():
-        signed = name if name in then else respelt.pop(_composed(name), name)
-        gone.pop(signed, None)
-        if kind == then.get(signed):
+def differences(run: Path, signed: Mapping[str, str], signed_with_lf: Mapping[str, str]) -> list[FileChange]:
+    """List how each path differs from its signed digest. Archives often drop empty folders, so those may be missing."""
+    present, changes = digests(run), []
+    missing = {name: signed[name] for name in signed if name not in present}
+    respelt = {_composed(name): name for name in missing}
+    for name, now in present.items():
+        signed_name = name if name in signed else respelt.pop(_composed(name), name)
+        missing.pop(signed_name, None)
+        before = signed.get(signed_name)
+        if now == before:
             continue
-        if is_litter(name, kind):
-            found.append((IGNORED, name))
-        elif signed not in then:
-            found.append((ADDED, name))
-        elif kind not in (FOLDER, SPECIAL) and digest_with_lf(run / name) == with_lf.get(signed, then[signed]):
-            found.append((LINE_ENDS, name))
+        if is_litter(name, now):
+            what = IGNORED
+        elif before is None:
+            what = ADDED
+        elif now not in (FOLDER, SPECIAL) and digest_with_lf(run / name) == signed_with_lf.get(signed_name, before):
+            what = LINE_ENDS
         else:
-            found.append((CHANGED, name))
-    return found + [(REMOVED, name) for name, kind in gone.items() if kind != FOLDER and not is_litter(name, kind)]
+            what = CHANGED
+        changes.append(FileChange(what, name))
+    removed = [name for name, before in missing.items() if before != FOLDER and not is_litter(name, before)]
+    return changes + [FileChange(REMOVED, name) for name in removed]
 
 
 def _composed(name: str) -> str:

@@ -1,4 +1,8 @@
-"""The rules by which a run is held against the last run that passed, and against the first. They read no file."""
+"""The stricter comparison of a gate, which is a run that CI repeats every night (`run --gate`, or `make nightly`).
+
+A gate holds each run against the last one that passed, and must not pass if it could have missed a regression. It also
+holds it against its first run, because many small rises add up to a drift. These rules read no file.
+"""
 
 from __future__ import annotations
 
@@ -7,9 +11,8 @@ from dataclasses import replace
 from statistics import median
 
 from chaosblink.recording.snapshot import Snapshot
-from chaosblink.signoff.comparison import TOO_FEW, UNCLEAR, WORSE, Change, Comparison, compare
+from chaosblink.signoff.comparison import NO_FIGURE, TOO_FEW, UNCLEAR, WORSE, Change, Comparison, compare
 
-_WITHOUT_FIGURE = ("unknown", "not timed")
 _DRIFT = 0.25
 """A figure has drifted once it is this share above that of the first baseline."""
 _DRIFT_ALPHA = 0.005
@@ -17,25 +20,26 @@ _DRIFT_ALPHA = 0.005
 
 
 def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: bool, partial: bool = False) -> Comparison:
-    """Compare two runs, so that every way of missing a regression is an obstacle.
+    """Compare two runs, so that every way of missing a regression makes a change `not comparable`.
 
     `known` names the new run's known failures. Runs that are not `timed` have too few rounds on purpose, and a
     `partial` one leaves out experiments on purpose.
     """
-    whole = compare(old, new, partial)
-    changes = [Change("rates", UNCLEAR, None, None, whole.other_rates)] if timed and whole.other_rates else []
-    left_out = [] if partial else whole.left_out
-    for each in whole.changes:
+    plain = compare(old, new, partial)
+    changes = [Change("rates", UNCLEAR, None, None, plain.other_rates)] if timed and plain.other_rates else []
+    left_out = [] if partial else plain.left_out
+    for change in plain.changes:
         # A baseline was accepted as it is. If its gaps were obstacles, no run could ever replace it.
-        accepted_gap = each.old and each.old.verdict in _WITHOUT_FIGURE
-        known_gap = each.new and each.new.verdict in _WITHOUT_FIGURE and each.key in known
-        if each.old and each.old.experiment in left_out:
-            changes.append(replace(each, word=UNCLEAR, why="the new run lacks its experiment"))
-        elif each.word == TOO_FEW and timed:
-            changes.append(replace(each, word=UNCLEAR, why=f"it takes {whole.needed} rounds in each run"))
-        elif each.word != UNCLEAR or not (accepted_gap or known_gap or (each.ranked and not timed)):
-            changes.append(each)
-    return replace(whole, changes=changes)
+        accepted_gap = change.old and change.old.verdict in NO_FIGURE
+        known_gap = change.new and change.new.verdict in NO_FIGURE and change.key in known
+        is_excused = accepted_gap or known_gap or (change.ranked and not timed)
+        if change.old and change.old.experiment in left_out:
+            changes.append(replace(change, word=UNCLEAR, why="the new run lacks its experiment"))
+        elif change.word == TOO_FEW and timed:
+            changes.append(replace(change, word=UNCLEAR, why=f"it takes {plain.needed} rounds in each run"))
+        elif change.word != UNCLEAR or not is_excused:
+            changes.append(change)
+    return replace(plain, changes=changes)
 
 
 def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:

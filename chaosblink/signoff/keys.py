@@ -15,7 +15,8 @@ from chaosblink.instances import PlatformError
 NAMESPACE = "chaosblink"
 """Keeps a signature that was made for another purpose, such as a commit, from counting here."""
 USUAL_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa", "id_ed25519_sk", "id_ecdsa_sk")
-LONGEST = 65536
+"""The files in ~/.ssh that are tried without `--key`, in this order."""
+MOST_BYTES = 65536
 """The most bytes that are read to tell what kind of file a key is."""
 OTHER_FORMATS = {
     rb"PuTTY-User-Key-File": "it is in PuTTY's format: convert it with `puttygen KEY.ppk -O private-openssh -o KEY`",
@@ -72,7 +73,7 @@ def ssh_keygen(*arguments: str, stdin: bytes | None = None) -> subprocess.Comple
 
 def _with_public_file(key: Path, scratch: Path) -> Path:
     """Return the key or, for a PEM key without a .pub file, a link to it that has one."""
-    if Path(f"{key}.pub").exists() or not OLD_PRIVATE.search(_start(key)):
+    if Path(f"{key}.pub").exists() or not OLD_PRIVATE.search(_first_bytes(key)):
         return key
     (scratch / "key.pub").write_bytes(ssh_keygen("-y", "-P", "", "-f", str(key)).stdout)
     (scratch / "key").symlink_to(key)
@@ -81,24 +82,24 @@ def _with_public_file(key: Path, scratch: Path) -> Path:
 
 def _failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the cause of a failed signature, and the next step."""
-    said = done.stderr.decode(errors="replace").strip().rpartition("\n")[2].rstrip(".")
+    complaint = done.stderr.decode(errors="replace").strip().rpartition("\n")[2].rstrip(".")
     private = key.with_name(re.sub(r"(-cert)?\.pub$", "", key.name) or key.name)
-    if "passphrase" in said:
+    if "passphrase" in complaint:
         return "its passphrase is wrong or was not given: sign in a terminal, or add the key to ssh-agent (`ssh-add`)"
-    if "doesn't match" in said:
+    if "doesn't match" in complaint:
         return f"{private}.pub belongs to another key: write it again with `ssh-keygen -y -f {private}`"
-    if "agent refused" in said:
+    if "agent refused" in complaint:
         return "ssh-agent refused: unlock it, or confirm the use of the key"
     if defect := _defect(private):
         return defect
-    if b"PRIVATE KEY" not in _start(private):
+    if b"PRIVATE KEY" not in _first_bytes(private):
         return "it is a public key, and no ssh-agent holds its private key: run `ssh-add`, or name the private key"
-    return f"{said}; check the key, or name another"
+    return f"{complaint}; check the key, or name another"
 
 
 def _defect(key: Path) -> str:
     """Return what is wrong with a key's file, and the next step; empty if nothing can be seen."""
-    content = _start(key)
+    content = _first_bytes(key)
     if other := [why for pattern, why in OTHER_FORMATS.items() if re.search(pattern, content)]:
         return other[0]
     if content.startswith((codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
@@ -116,12 +117,12 @@ def _defect(key: Path) -> str:
     return ""
 
 
-def _start(key: Path) -> bytes:
+def _first_bytes(key: Path) -> bytes:
     """Return the start of a regular file; nothing for a pipe, or a file that cannot be read."""
     try:
         if not key.is_file():
             return b""
         with key.open("rb") as file:
-            return file.read(LONGEST)
+            return file.read(MOST_BYTES)
     except OSError:
         return b""

@@ -37,15 +37,15 @@ def rank_test(old: Sequence[float], new: Sequence[float]) -> Ranked:
     pooled = sorted([*old, *new])
     # Twice the mid-rank, which is a whole number even for ties.
     rank = {value: bisect_left(pooled, value) + bisect_right(pooled, value) for value in pooled}
-    ranks, seen = tuple(rank[value] for value in pooled), sum(rank[value] for value in new)
+    ranks, observed = tuple(rank[value] for value in pooled), sum(rank[value] for value in new)
     differences = [after - before for before in old for after in new]
     if len(differences) <= EXACT_PAIRS or len(rank) == 1:
         sums = _sums(ranks, len(new))
-        greater = sum(ways for total, ways in sums.items() if total >= seen) / sums.total()
-        less = sum(ways for total, ways in sums.items() if total <= seen) / sums.total()
+        greater = sum(ways for total, ways in sums.items() if total >= observed) / sums.total()
+        less = sum(ways for total, ways in sums.items() if total <= observed) / sums.total()
     else:
         normal = NormalDist(len(new) * mean(ranks), sqrt(variance(ranks) * len(differences) / len(ranks)))
-        greater, less = 1 - normal.cdf(seen - 1), normal.cdf(seen + 1)
+        greater, less = 1 - normal.cdf(observed - 1), normal.cdf(observed + 1)
     signs = [1 if each > 0 else -1 if each < 0 else 0 for each in differences]
     return Ranked(greater, less, mean(signs), median(differences))
 

@@ -1,4 +1,8 @@
-"""Signs a decision together with the digests of a run's files, using `ssh-keygen -Y`, and finds later changes."""
+"""Signs a release decision together with the digests of a run's files, and verifies that signature later.
+
+The `Statement` is stored as signoff.json, and `ssh-keygen -Y` signs that file. A night is a folder with several runs
+and one signature for all of them.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,12 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.recording import snapshot
-from chaosblink.recording.snapshot import FIGURES, Snapshot, started
+from chaosblink.recording.files import FIGURES, NIGHT, SIGNATURE, STATEMENT
+from chaosblink.recording.snapshot import Snapshot, rate_in, started
 from chaosblink.recording.waivers import Waiver
 from chaosblink.signoff import files, keys
-from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
+from chaosblink.signoff.files import FOLDER, FileChange, digest
 from chaosblink.signoff.signers import GIT_SETTING, Signed, Signers
-
-_NIGHT = "night.json"
-"""The file that makes a folder a night, whose signature covers all runs inside it."""
 
 
 class NotVerified(PlatformError):
@@ -26,14 +28,16 @@ class NotVerified(PlatformError):
 
 @dataclass(frozen=True, slots=True)
 class Scope:
-    """What a decision rests on: the experiments that ran, and by reason each `experiment/promise` without a result."""
+    """What a decision rests on: the experiments that ran, and the promises that have no result."""
 
     experiments: list[str]
     not_run: dict[str, list[str]]
+    """Each reason, with the `experiment/promise` keys that it applies to. So has `not_timed`."""
     not_timed: dict[str, list[str]]
     subject: str = ""
     """The commit or version that was tested. Earlier releases recorded neither this nor the following."""
     tool: str = ""
+    """The version and commit of BlinkChaos."""
     rounds: dict[str, int] = field(default_factory=dict)
     """How many planned rounds of each experiment came to their end."""
     loads: dict[str, str] = field(default_factory=dict)
@@ -48,6 +52,10 @@ class Scope:
     """The name, version and digests of the user's chart, if the run installed one."""
     images: dict[str, list[str]] = field(default_factory=dict)
     """The digests of each of its images that ran."""
+
+    def rate(self, experiment: str) -> float:
+        """Return the requests a second in an experiment's lightest round. Early releases signed only the words."""
+        return self.rates[experiment] if experiment in self.rates else rate_in(self.loads[experiment])
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +89,15 @@ class Statement:
     """For each file that contains CRLF, its SHA-256 once git has turned those into LF."""
 
 
+@dataclass(frozen=True, slots=True)
+class Verified:
+    """A statement with a valid signature."""
+
+    statement: Statement
+    key_has_expired: bool = False
+    """Whether the allowed signers had the key when it signed, but no longer have it today."""
+
+
 def is_signed(run: Path) -> bool:
     """Return whether a folder holds a signature or a part of one, valid or not."""
     return any(os.path.lexists(run / name) for name in (STATEMENT, SIGNATURE))
@@ -88,7 +105,7 @@ def is_signed(run: Path) -> bool:
 
 def is_night(folder: Path) -> bool:
     """Return whether a folder is that of a night, which holds several runs."""
-    return os.path.lexists(folder / _NIGHT)
+    return os.path.lexists(folder / NIGHT)
 
 
 def sealed(run: Path) -> Path | None:
@@ -102,21 +119,27 @@ def check_unsigned(run: Path) -> None:
         raise PlatformError(f"{signed} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
 
 
-def differences(run: Path, statement: Statement) -> list[tuple[str, str]]:
+def differences(run: Path, statement: Statement) -> list[FileChange]:
     """List how each path differs from the signed ones, including the harmless differences."""
     return files.differences(run, statement.files, statement.files_with_lf)
 
 
-def beyond_baseline(statement: Statement, found: list[tuple[str, str]]) -> set[tuple[str, str]]:
-    """Return the differences that reduce a run to the three files of a baseline; none if more of the run is left."""
-    signed = {name for name, kind in statement.files.items() if kind != FOLDER and not files.is_litter(name, kind)}
-    absent = {(files.REMOVED, name) for name in signed - {FIGURES}}
-    return absent if FIGURES in signed and absent <= {*found} else set()
+def beyond_baseline(statement: Statement, changes: list[FileChange]) -> set[FileChange]:
+    """Return the removals that reduce a run to its figures and its signature; none if more of the run is left."""
+    signed = {name for name, each in statement.files.items() if each != FOLDER and not files.is_litter(name, each)}
+    removals = {FileChange(files.REMOVED, name) for name in signed - {FIGURES}}
+    return removals if FIGURES in signed and removals <= {*changes} else set()
 
 
-def has_signed_figures(run: Path, statement: Statement) -> bool:
-    """Return whether a folder holds the figures that were signed, with whichever line ends."""
-    path, signed = run / FIGURES, statement.files.get(FIGURES)
+def check_figures(folder: Path, statement: Statement, name: str = FIGURES) -> None:
+    """Raise NotVerified unless the file `name` in a signed folder is the one that was signed."""
+    if not _is_as_signed(folder, statement, name):
+        raise NotVerified(f"{folder / name} is not the file that was signed: restore it")
+
+
+def _is_as_signed(folder: Path, statement: Statement, name: str) -> bool:
+    """Return whether a file has its signed content, with whichever line ends."""
+    path, signed = folder / name, statement.files.get(name)
     return path.is_file() and not path.is_symlink() and signed in (digest(path), files.digest_with_lf(path))
 
 
@@ -128,14 +151,14 @@ def sign(folder: Path, statement: Statement, key: Path) -> None:
 
 
 def verified(run: Path, signers: Path | None = None) -> Statement:
-    """Return the statement if its signature is valid, else raise NotVerified; `changes` checks the files.
+    """Return the statement if its signature is valid, else raise NotVerified; `differences` checks the files.
 
     Only `signers`, a file of allowed signers, ties the key to the name. Without it, any key is accepted.
     """
-    return checked(run, Signers.read(signers) if signers else None)[0]
+    return checked(run, Signers.read(signers) if signers else None).statement
 
 
-def distrust(run: Path) -> str:
+def why_untrusted(run: Path) -> str:
     """Return why a run's signature counts for no later run; empty if git's allowed signers have its key."""
     try:
         if not (signers := Signers.of_git()):
@@ -146,8 +169,8 @@ def distrust(run: Path) -> str:
     return ""
 
 
-def checked(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
-    """Return what `verified` does, and whether `signers` allowed the key only when it signed, but no longer today."""
+def checked(run: Path, signers: Signers | None) -> Verified:
+    """Check a signature and, with `signers`, that they allow its key; NotVerified if either fails."""
     if signers and signers.path.resolve().is_relative_to(run.resolve()):
         raise PlatformError(f"{signers.path} is part of the run, so it proves nothing: use your own list of signers")
     signed = _signed(run)
@@ -155,17 +178,18 @@ def checked(run: Path, signers: Signers | None) -> tuple[Statement, bool]:
     if signed.key != statement.decision.key:
         raise NotVerified(f"{run / STATEMENT} was not signed with the key that it names")
     if not signers:
-        return statement, False
+        return Verified(statement)
     by = statement.decision.by
     if refusal := signers.refusal(signed, by, _signing_time(run, statement)):
         raise NotVerified(refusal)
-    return statement, bool(signers.refusal(signed, by, time.time()))
+    return Verified(statement, key_has_expired=bool(signers.refusal(signed, by, time.time())))
 
 
 def _signing_time(run: Path, statement: Statement) -> float:
     """Return the time that the signer claims, but none before the run began or after the present."""
     claimed = started(statement.decision.wall) or time.time()
-    began = started(snapshot.read(run / FIGURES, Snapshot).wall) if has_signed_figures(run, statement) else 0
+    has_figures = _is_as_signed(run, statement, FIGURES)
+    began = started(snapshot.read(run / FIGURES, Snapshot).wall) if has_figures else 0
     return min(max(claimed, began), time.time())
 
 
@@ -176,8 +200,8 @@ def _signed(run: Path) -> Signed:
         Path(copy.name).write_bytes(signature)
         done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, stdin=content)
     if not done.returncode:
-        *_, kind, _, key = done.stdout.decode().split()
-        return Signed(content, signature, key, kind.endswith("-CERT"))
+        *_, key_type, _, key = done.stdout.decode().split()
+        return Signed(content, signature, key, key_type.endswith("-CERT"))
     if b"\n<<<<<<< " in b"\n" + content + b"\n" + signature:
         cause = "git's conflict marks are in one of them; take all files from one side of the merge"
     elif b"namespace" in done.stderr:

@@ -1,4 +1,8 @@
-"""Checks a signer against ssh-keygen's file of allowed signers, and says why the file does not allow a key."""
+"""Checks a signer against a file of allowed signers, and says why the file does not allow a key.
+
+The file has ssh-keygen's format, which git uses too: each line has names, any options, and a public key. ssh-keygen
+decides. Its errors rarely name the cause, so the rest of this module looks for that in the file.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,9 @@ from chaosblink.system.subject import ask_git
 
 GIT_SETTING = "gpg.ssh.allowedSignersFile"
 KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
+"""Matches a public key in a line; the group is its Base64."""
 OPTION = r'(?:"[^"]*"|[^\s"])+'
+"""Matches one field before the key. Only quotes let it contain spaces."""
 STEPS = {
     "namespace": f'add {NAMESPACE} to its namespaces, without spaces, as in namespaces="git,{NAMESPACE}"',
     "not yet valid": "the run was signed before that",
@@ -85,8 +91,8 @@ class Signers:
             return ""
         if self.revoked and not replace(self, revoked=None).refusal(signed, by, at):
             return f"{self.revoked} revokes the key {signed.key}"
-        found = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
-        cause = self._cause(signed, {int(number): said for number, said in found})
+        complaints = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
+        cause = self._cause(signed, {int(number): complaint for number, complaint in complaints})
         return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
 
     def _cause(self, signed: Signed, complaints: dict[int, str]) -> str:
@@ -102,11 +108,11 @@ class Signers:
                 return f"line {listed[0]} has the plain key, but a certificate signed: list its cert-authority"
         if complaints:
             number = max(complaints, key=lambda number: (number in listed, number in authorities))
-            said = complaints[number]
-            step = next((step for words, step in STEPS.items() if words in said), "")
-            if said == "invalid key":
+            complaint = complaints[number]
+            step = next((step for words, step in STEPS.items() if words in complaint), "")
+            if complaint == "invalid key":
                 step = "keep the key on one line, and join options with commas"
-            return f"line {number}: {said}; {step}" if step else f"line {number}: {said}"
+            return f"line {number}: {complaint}; {step}" if step else f"line {number}: {complaint}"
         if signed.certificate:
             return "a certificate signed, and no line names its cert-authority for this signer"
         if authorities:
@@ -147,10 +153,10 @@ def _misnamed(line: str) -> str:
 
 def _fingerprint(line: str) -> str:
     """Return the fingerprint of the key in a line; empty without one."""
-    if not (found := KEY.search(line)):
+    if not (key := KEY.search(line)):
         return ""
     try:
-        digest = hashlib.sha256(base64.b64decode(found[1])).digest()
+        digest = hashlib.sha256(base64.b64decode(key[1])).digest()
     except binascii.Error:
         return ""
     return "SHA256:" + base64.b64encode(digest).decode().rstrip("=")

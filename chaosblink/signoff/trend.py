@@ -1,4 +1,7 @@
-"""The history of runs: one JSON line per run with one figure per promise. Concatenating two files merges them."""
+"""Reads and writes a trend: the history of runs, from which the report charts each promise over time.
+
+The file has one JSON line for each run, with one figure for each promise. Concatenating two files merges them.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,6 @@ import msgspec
 from chaosblink.recording.snapshot import Snapshot, headline_of, other_rates, other_versions, started
 from chaosblink.system import text_files
 
-TREND = "trend.jsonl"
-"""In a run's folder: the runs that its page shows, itself last."""
 SHOWN = 30
 """The most runs in a trend."""
 CONFLICT_MARK = re.compile(rb"(<{7}|\|{7}|={7}|>{7})(\s|$)")
@@ -28,7 +29,7 @@ HARDWARE = ("cores", "memory_gib")
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One run; `values` has a digest of each top-level value, `figures` each promise's worst round and verdict."""
+    """One run, as one line. Fields without a comment are those of its `Snapshot`."""
 
     name: str
     wall: str
@@ -37,7 +38,9 @@ class Entry:
     commit: str
     versions: dict[str, str]
     values: dict[str, str]
+    """A digest of each top-level value of the chart."""
     figures: dict[str, tuple[float | None, str]]
+    """The worst round and the verdict of each `experiment/promise`."""
     format: int = text_files.FORMAT
     machine: dict[str, str] = field(default_factory=dict)
     verdict: str = ""
@@ -47,8 +50,8 @@ class Entry:
     @property
     def word(self) -> str:
         """The run's headline. A line of an earlier release lacks the conformance tests, so it cannot show KEPT."""
-        found = headline_of(verdict for _, verdict in self.figures.values())
-        return self.verdict or ("experiments kept" if found == "KEPT" else found)
+        headline = headline_of(verdict for _, verdict in self.figures.values())
+        return self.verdict or ("experiments kept" if headline == "KEPT" else headline)
 
     @property
     def identity(self) -> tuple[float, str, str]:
@@ -58,17 +61,17 @@ class Entry:
     def changed_since(self, before: Entry) -> list[str]:
         """Name the versions, values, hardware and rates that differ from an earlier run's."""
         names = other_versions(before.versions, self.versions)
-        found = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
+        changed = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
         values = [
             name for name in sorted(before.values | self.values) if before.values.get(name) != self.values.get(name)
         ]
         if values:
-            found.append(f"values of {', '.join(values)}")
+            changed.append(f"values of {', '.join(values)}")
         if self.machine and before.machine and self.machine != before.machine:
-            found.append(f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})")
+            changed.append(f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})")
         if other_rates(before.rates, self.rates):
-            found.append("other rates")
-        return found
+            changed.append("other rates")
+        return changed
 
 
 def entry(run: Snapshot) -> Entry:
@@ -83,8 +86,8 @@ def entry(run: Snapshot) -> Entry:
         if figure.experiment in run.experiments
     }
     machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
-    known = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
-    return Entry(*known, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject)
+    facts = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
+    return Entry(*facts, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject)
 
 
 def _whole(amount: str) -> str:
@@ -142,9 +145,9 @@ def write(file: Path, entries: Iterable[Entry]) -> None:
 def append(file: Path, run: Entry) -> None:
     """Add a run unless the file has it; a single write, so that several runs can share the file."""
     if run not in deque(read(file), maxlen=SHOWN):
-        open_line = any(not line.endswith(b"\n") for line in _lines(file))
+        lacks_line_end = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
-            lines.write((b"\n" if open_line else b"") + _line(run).encode())
+            lines.write((b"\n" if lacks_line_end else b"") + _line(run).encode())
 
 
 def _line(run: Entry) -> str:

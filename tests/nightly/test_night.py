@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.signoff.files import SIGNATURE
+from chaosblink.recording.files import SIGNATURE
 from chaosblink.system import version
 from chaosblink.waiting import until
 from nightly import nights, steps

@@ -9,8 +9,8 @@ from chaosblink.components.waits import LEADER, PROXY, Wait
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.impact.downtime import downtimes
 from chaosblink.products.postgresql.waits import of_patroni
-from chaosblink.publish.earlier import snapshot_of
 from chaosblink.publish.outputs import render
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import traits
 from chaosblink.report.diagnosis.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.overview import summary

@@ -16,8 +16,8 @@ from chaosblink.judgement.checkers.facts import Errors, Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.verdicts import judge
 from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
-from chaosblink.publish.earlier import take
 from chaosblink.publish.outputs import print_table, publish
+from chaosblink.publish.snapshots import take
 from chaosblink.recording import own_tests, summary_file
 from chaosblink.recording.files import CONFORMANCE
 from chaosblink.recording.recorded_run import read_run

@@ -17,8 +17,9 @@ from typing import Any
 import pytest
 
 from chaosblink.judgement import kinds
-from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import mirror, publish, render
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report.overview.summary import read
 from chaosblink.report.wording import title

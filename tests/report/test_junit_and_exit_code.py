@@ -24,7 +24,8 @@ from chaosblink.judgement.deciding import known
 from chaosblink.judgement.deciding.ceilings import compare
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.report import outcome_words

@@ -15,9 +15,9 @@ from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.verdicts import verdicts_of
-from chaosblink.publish.earlier import snapshot_of
 from chaosblink.publish.outputs import print_table, publish
 from chaosblink.publish.signing import check_waivers
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.waivers import Waiver
 from chaosblink.report import conditions, junit, verdict_view

@@ -6,6 +6,7 @@ import pytest
 
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording import circumstances, snapshot
+from chaosblink.recording.files import FIGURES
 from chaosblink.report import highest_load
 from tests.support.signoff.figures import SLOW, SOUND, run
 from tests.support.signoff.runs import call
@@ -20,7 +21,7 @@ def many(rounds):
 
 def stored(folder, figures):
     folder.mkdir()
-    snapshot.write(folder / snapshot.FIGURES, figures)
+    snapshot.write(folder / FIGURES, figures)
     return folder
 
 

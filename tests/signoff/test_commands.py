@@ -19,6 +19,7 @@ from chaosblink.judgement.deciding import known
 from chaosblink.publish import signing
 from chaosblink.publish.outputs import publish
 from chaosblink.recording import circumstances, round_folder
+from chaosblink.recording.files import SIGNATURE, STATEMENT, TREND
 from chaosblink.report import highest_load
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
@@ -65,7 +66,7 @@ def test_verify_reports_a_change(runs, name, change, said):
 def test_another_key_cannot_sign_in_the_signers_name(runs, keys):
     run = runs / "signed"
     statement = signature.verified(run)
-    (run / signature.SIGNATURE).unlink()
+    (run / SIGNATURE).unlink()
     with pytest.raises(signature.NotVerified, match="the key that it names"):
         signature.sign(run, statement, keys / "other")
     for file in run.glob("signoff.*"):
@@ -92,7 +93,7 @@ def test_no_command_changes_a_signed_run(runs, keys):
     assert "is signed: its report goes to" in call(0, "report", run)
     assert "is signed" in call(2, "sign", run, "--key", keys / "own")
     assert "is signed" in call(2, "conformance", "--into", run)
-    assert "is signed" in call(2, "report", runs / "later", "--history", run / trend.TREND)
+    assert "is signed" in call(2, "report", runs / "later", "--history", run / TREND)
     call(0, "verify", run)
 
 
@@ -137,7 +138,7 @@ def test_waivers_are_text_on_the_page_and_expire(runs, keys):
     assert "with the exceptions noted" in call(0, "verify", run)
     statement = signature.verified(run)
     statement.decision.waivers[0] = replace(statement.decision.waivers[0], until=date(2020, 1, 1))
-    (run / signature.SIGNATURE).unlink()
+    (run / SIGNATURE).unlink()
     signature.sign(run, statement, keys / "own")
     assert "EXPIRED" in call(1, "verify", run)
 
@@ -368,7 +369,7 @@ def test_verify_names_the_identity_server_of_an_earlier_signature(runs, keys):
     run = runs / "signed"
     statement = signature.verified(run)
     decision = replace(statement.decision, scope=replace(statement.decision.scope, tested=[]))
-    for name in (files.STATEMENT, files.SIGNATURE):
+    for name in (STATEMENT, SIGNATURE):
         (run / name).unlink()
     signature.sign(run, replace(statement, decision=decision), keys / "own")
     assert STAND_IN in call(0, "verify", run)

@@ -7,9 +7,10 @@ import pytest
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.publish import earlier, signing
-from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.publish import baselines, earlier, signing
+from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import publish
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances
 from chaosblink.signoff import comparison
 from tests.support.signoff.figures import SOUND
@@ -55,7 +56,7 @@ def test_a_gate_that_has_lost_its_last_figures_does_not_start_anew(tmp_path):
 
 def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monkeypatch):
     signed = []
-    monkeypatch.setattr(earlier, "_last_signed", lambda *_: signed[-1] if signed else None)
+    monkeypatch.setattr(baselines, "last_signed", lambda *_: signed[-1] if signed else None)
     monkeypatch.setattr(
         earlier, "decide", lambda at: SimpleNamespace(code=len(circumstances.read(at).failures), known={})
     )

@@ -12,8 +12,9 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
-from chaosblink.publish.earlier import snapshot_of
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import snapshot
+from chaosblink.recording.files import FIGURES
 from chaosblink.signoff import files, keys, signature, trend
 from chaosblink.signoff.signature import Decision, Statement
 from chaosblink.waiting import until
@@ -59,7 +60,7 @@ def signed(key="key", by=KIM, wall=SIGNED):
     (run / LOG).write_bytes(b"HTTP/1.1 200 OK\r\nready\n")
     (run / "empty").mkdir()
     (run / "index.html").write_text("KEPT\n")
-    snapshot.write(run / snapshot.FIGURES, RUN)
+    snapshot.write(run / FIGURES, RUN)
     found, decision = files.digests(run), Decision(by, keys.describe(Path(key))[0], wall, True, [])
     signature.sign(run, Statement(decision, found, files.digests_with_lf(run, found)), Path(key))
     return run

@@ -14,7 +14,8 @@ from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
 from chaosblink.judgement.deciding.outcome_rules import BROKEN
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.publish.earlier import Earlier, snapshot_of
+from chaosblink.publish.earlier import Earlier
+from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances
 from chaosblink.recording.files import CIRCUMSTANCES, PROMISES
 from chaosblink.recording.waivers import KnownFailure

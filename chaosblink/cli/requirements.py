@@ -1,0 +1,95 @@
+"""Holds a signed run against what the options of `chaosblink verify` require of it.
+
+A signature's `Scope` says what the run tested: which version, experiments, rounds, load, chart and images. Each
+shortfall is one line that begins with a phrase in capitals.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from chaosblink.instances import PlatformError
+from chaosblink.signoff.signature import Scope
+from chaosblink.system.subject import matches
+
+_IMAGE = re.compile(r"(\S+@)?sha256:[0-9a-f]{64}")
+"""Matches a value of `--image`."""
+_TAG = re.compile(r"(:[^/@]*)?(@.*)?$")
+"""Matches the tag and the digest at the end of an image's name."""
+
+
+@dataclass(frozen=True, slots=True)
+class Requirements:
+    """The options of `verify` that are about the run's content; PlatformError if they make no sense."""
+
+    subject: str | None
+    expect: tuple[str, ...]
+    rounds: int | None
+    load: int | None
+    chart: str | None
+    files: tuple[str, ...]
+    """The files with the chart's values."""
+    images: tuple[str, ...]
+
+    def __post_init__(self) -> None:
+        if not all(each.strip() for each in (self.subject, self.chart, *self.expect) if each is not None):
+            raise PlatformError("--subject, --chart or --expect is empty: give it a value, or leave it out")
+        if self.files and not self.chart:
+            raise PlatformError("-f gives the values of a chart: name that with --chart")
+        if bad := [each for each in self.images if not _IMAGE.fullmatch(each)]:
+            raise PlatformError(f"--image {bad[0]!a} has no digest: write NAME@sha256:..., or only sha256:...")
+
+    def shortfalls(self, scope: Scope) -> Iterator[str]:
+        """Yield a line for each requirement that the signed run does not meet."""
+        if self.subject and not matches(scope.subject, self.subject.strip()):
+            yield f"OTHER SUBJECT: {self.subject} is required, but the signature names {scope.subject or 'none'}"
+        if absent := [name for name in self.expect if name not in scope.experiments or scope.rounds.get(name) == 0]:
+            yield f"NOT TESTED: the signature does not rest on {', '.join(absent)}"
+        if self.rounds:
+            yield from _too_few_rounds(scope, self.expect, self.rounds)
+        if self.load:
+            yield from _too_light(scope, self.expect, self.load)
+        if self.chart:
+            yield from _other_chart(scope, self.chart, self.files)
+        yield from (f"OTHER IMAGES: {image} did not run" for image in self.images if not _ran(scope, image))
+
+
+def _too_few_rounds(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+    """Yield a line for each expected experiment that has fewer rounds. If none is expected, all count."""
+    if not scope.rounds:
+        yield "TOO FEW ROUNDS: the signature names none"
+    for name, count in scope.rounds.items():
+        if count < least and (name in expected or not expected):
+            yield f"TOO FEW ROUNDS: {name} has {count} of {least}"
+
+
+def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+    """Yield a line for each experiment that had a round with fewer requests a second."""
+    if not scope.loads:
+        yield "TOO LITTLE LOAD: the signature names none"
+    for name in [name for name in scope.loads if name in expected] or scope.loads:
+        if (lowest := scope.rate(name)) < least:
+            yield f"TOO LITTLE LOAD: {name} had {lowest:g} of {least} requests a second"
+        elif name in scope.unproven_loads:
+            yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
+
+
+def _other_chart(scope: Scope, source: str, files: tuple[str, ...]) -> Iterable[str]:
+    """Return a line for each difference between the chart at hand and the one that was tested."""
+    from chaosblink.conformance.charts import identity
+    from chaosblink.conformance.charts.renderer import Chart
+
+    if not scope.chart:
+        return ["OTHER CHART: the signature names none, because its run installed no chart"]
+    names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
+    chart = Chart(source, files, release=names["release"], namespace=names["namespace"])
+    return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
+
+
+def _ran(scope: Scope, image: str) -> bool:
+    """Return whether an image with this digest ran, under this name if it has one. The tag may be left out."""
+    wanted, _, digest = image.rpartition("@")
+    fitting = [name for name in scope.images if wanted in ("", name.partition("@")[0], _TAG.sub("", name))]
+    return any(digest in scope.images[name] for name in fitting)

@@ -1,0 +1,77 @@
+"""Examines a signed run or night for `chaosblink verify`: its signature, its files, and what it has tested.
+
+An objection is a reason not to rely on the folder. It is one line that begins with a phrase in capitals.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from chaosblink.cli import signature_lines
+from chaosblink.cli.requirements import Requirements
+from chaosblink.publish import signing
+from chaosblink.recording.files import FIGURES
+from chaosblink.recording.recorded_run import check_folder
+from chaosblink.signoff import signature
+from chaosblink.signoff.files import HARMLESS, FileChange
+from chaosblink.signoff.signature import Decision, Scope
+from chaosblink.signoff.signers import Signers
+
+
+@dataclass(frozen=True, slots=True)
+class SignedFolder:
+    """A folder whose signature is valid, although its files may have changed since."""
+
+    decision: Decision
+    scope: Scope | None
+    """What the decision rests on; None if the signature does not say."""
+    changes: list[FileChange]
+    absent: int
+    """How many files are missing because only the figures and the signature were kept, as a baseline."""
+    key_has_expired: bool
+
+    def objections(self, requirements: Requirements, baseline_only: bool) -> list[str]:
+        """Return every objection. With `baseline_only`, the absent files are none."""
+        objections = []
+        if _is_altered(self.changes):
+            objections.append("CHANGED since it was signed")
+        if self.absent and not baseline_only:
+            objections.append("INCOMPLETE: only a baseline's three files are here, which needs --baseline-only")
+        if not self.decision.accepted:
+            objections.append("REJECTED by its signer")
+        if any(waiver.expired for waiver in self.decision.waivers):
+            objections.append("EXPIRED: a waiver has ended")
+        return [*objections, *requirements.shortfalls(self.scope or Scope([], {}, {}))]
+
+    def lines(self, objections: list[str]) -> Iterator[str]:
+        """Yield the objections, the changed files and the decision, for the terminal."""
+        decision = self.decision
+        intact = "BASELINE ONLY: decision and figures are as signed" if self.absent else "UNCHANGED since it was signed"
+        yield from signature_lines.few(objections or [intact], "objections")
+        yield from signature_lines.file_changes(self.changes, self.absent)
+        yield f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}"
+        yield from signature_lines.waivers(decision, most=2 if self.changes else signature_lines.LISTED)
+        if decision.note:
+            yield f"  note: {decision.note}"
+        yield from signature_lines.scope_lines(self.scope, briefly=bool(objections or self.changes or self.absent))
+
+
+def examine(folder: Path, signers: Signers | None) -> SignedFolder:
+    """Check a folder's signature and files; NotVerified if the signature is invalid, or `signers` do not allow it."""
+    if not (signature.is_signed(folder) or signature.is_night(folder) or (folder / FIGURES).exists()):
+        check_folder(folder)
+    verified = signature.checked(folder, signers)
+    statement = verified.statement
+    changes = signature.differences(folder, statement)
+    absent = signature.beyond_baseline(statement, changes)
+    changes = [change for change in changes if change not in absent]
+    scope = statement.decision.scope
+    if scope and not absent and not _is_altered(changes):
+        scope = signing.upgraded(scope, folder)
+    return SignedFolder(statement.decision, scope, changes, len(absent), verified.key_has_expired)
+
+
+def _is_altered(changes: list[FileChange]) -> bool:
+    return any(change.what not in HARMLESS for change in changes)

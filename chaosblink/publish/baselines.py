@@ -1,0 +1,65 @@
+"""Chooses a baseline: the earlier run or night with which a new one is compared.
+
+One rule holds for both. The baseline is the latest one that passed and was not rejected, or that an allowed signer has
+accepted. The allowed signers are those that git knows.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from chaosblink.instances import PlatformError
+from chaosblink.publish.snapshots import snapshot_of
+from chaosblink.recording.files import RUN, read_object
+from chaosblink.recording.snapshot import Snapshot, started
+from chaosblink.signoff import signature
+
+
+def may_be_baseline(signed: Path | None, *, passed: bool) -> bool:
+    """Apply the rule to a run or a night. `signed` is the folder with its signature, if it has one."""
+    if not signed:
+        return passed
+    return signature.verified(signed).decision.accepted and (passed or not signature.why_untrusted(signed))
+
+
+def runs_before(folder: Path, own: Snapshot) -> list[Path]:
+    """Return the earlier chaos runs on the same target beside a run, latest first."""
+    starts = {}
+    with contextlib.suppress(OSError):
+        for run in folder.resolve().parent.iterdir():
+            facts = read_object(run / RUN, {})
+            if facts.get("target") == own.target:
+                starts[run] = started(str(facts.get("wall")))
+    return sorted((run for run in starts if starts[run] < started(own.wall)), key=starts.__getitem__, reverse=True)
+
+
+def last_signed(runs: list[Path], own: Snapshot) -> Snapshot | None:
+    """Return the first of these runs that shares a promise with `own`, and that an allowed signer has accepted.
+
+    The user is told about the first signature that is ignored.
+    """
+    has_warned = False
+    for run in filter(signature.is_signed, runs):
+        with skipped_on_error():
+            candidate = snapshot_of(run)
+            if not candidate.figures.keys() & own.figures.keys():
+                continue
+            if may_be_baseline(run, passed=False):
+                return candidate
+            if not has_warned and (why := signature.why_untrusted(run)):
+                has_warned = True
+                raise signature.NotVerified(f"the signed run {run}: {why}")
+    return None
+
+
+@contextlib.contextmanager
+def skipped_on_error() -> Iterator[None]:
+    """Print an error about an earlier run, and go on: it must not cost the new run its report."""
+    try:
+        yield
+    except (PlatformError, OSError) as error:
+        click.echo(f"left out of the report: {error}", err=True)

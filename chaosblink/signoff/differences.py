@@ -1,0 +1,73 @@
+"""Finds how two runs were set up differently: in versions, settings, load, machine and the promises' bounds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from chaosblink.recording.snapshot import Figure, Snapshot, other_rates, other_versions
+from chaosblink.system.redaction import may_be_same
+
+UNSET = "not set"
+_DECIDE_SERVERS = ("enabled", "replicaCount", "replicas", "architecture")
+"""Values that decide which servers exist. All others tune the same platform, and their effect is what is compared."""
+
+
+class Difference(NamedTuple):
+    """One version, setting or bound, as the old and the new run had it."""
+
+    name: str
+    old: str
+    new: str
+
+
+def in_set_up(old: Snapshot, new: Snapshot) -> Iterator[Difference]:
+    """Yield every difference in what was tested, and how."""
+    if old.subject != new.subject:
+        yield Difference("subject", old.subject or UNSET, new.subject or UNSET)
+    if old.commit != new.commit:
+        yield Difference("BlinkChaos commit", old.commit, new.commit)
+    for name in other_versions(old.versions, new.versions):
+        yield Difference(f"version of {name}", old.versions.get(name, UNSET), new.versions.get(name, UNSET))
+    if has_other_logins(old, new):
+        yield Difference("logins through", old.logins_through, new.logins_through)
+    for name in other_rates(old.load, new.load):
+        yield Difference(f"rate: {name}", old.load[name], new.load[name])
+    shared = old.live_settings.keys() & new.live_settings.keys()  # a run reads only those of its victims
+    old_live, new_live = ({name: run.live_settings[name] for name in shared} for run in (old, new))
+    yield from _in_mappings("live setting ", old_live, new_live)
+    yield from _in_mappings("machine: ", old.machine, new.machine)
+    yield from _in_mappings("value ", old.chosen_values, new.chosen_values)
+
+
+def _in_mappings(prefix: str, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[Difference]:
+    for name in sorted({*old, *new}):
+        if not (name in old and name in new and may_be_same(old[name], new[name])):
+            yield Difference(prefix + name, old.get(name, UNSET), new.get(name, UNSET))
+
+
+def in_bound(key: str, old: Figure, new: Figure) -> Difference:
+    """Return the two bounds of the promise `key`."""
+    before, now = ("none" if each.bound is None else f"{each.bound:g} {each.unit}" for each in (old, new))
+    return Difference(f"bound of {key}", before, now)
+
+
+def in_rates(old: Snapshot, new: Snapshot) -> str:
+    """Say how the clients' load differed; empty if it did not."""
+    if not (names := other_rates(old.load, new.load)):
+        return ""
+    return f"the runs had different rates ({names[0]}: {old.load[names[0]]}, now {new.load[names[0]]})"
+
+
+def in_servers(old: Snapshot, new: Snapshot) -> str:
+    """Say which value gives the new platform other servers; empty if none does."""
+    deciding = [name for name in old.values if name.rpartition(".")[2] in _DECIDE_SERVERS and name in new.values]
+    if not (changed := [name for name in deciding if old.values[name] != new.values[name]]):
+        return ""
+    first, more = changed[0], f", and {len(changed) - 1} more" if len(changed) > 1 else ""
+    return f"the platforms have different servers ({first} was {old.values[first]}, now {new.values[first]}{more})"
+
+
+def has_other_logins(old: Snapshot, new: Snapshot) -> bool:
+    """Return whether the users of the two runs logged in through different pages."""
+    return bool(old.logins_through and new.logins_through) and old.logins_through != new.logins_through
