@@ -12,6 +12,7 @@ from math import inf
 from chaosblink.judgement import timeouts
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
+from chaosblink.judgement.checkers.maintenance import interruptions
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import MOST_LATE, extended, slow_stretches, untimed
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, joined, overlap
@@ -35,6 +36,8 @@ def when_speed_mattered(recorded: Round, kind: Kind, found: Finding) -> list[Spa
         return [(t0, end)]
     if kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.FAILURES, Kind.SERVICE):
         bad = [(op.start, op.end) for each in recorded.clients.values() for op in each.operations if op.outcome != "ok"]
+        if recorded.rules.held_is_down and kind in (Kind.OUTAGE, Kind.RECOVERY):
+            bad += interruptions(list(recorded.clients.values()), t0)
         return joined([(t0, t0 + measured_ns if kind is Kind.OUTAGE else t0), *bad], SHORTEST_NS)
     if kind is Kind.TIME and found.measured is not None:  # without a figure, it never happened, or two servers led
         return [(recorded.undone_at or t0, (recorded.reverted or t0) + measured_ns)]

@@ -10,8 +10,9 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from chaosblink.history import OWN_LOAD, OWN_PATH, Operation
+from chaosblink.judgement.checkers.failures import commonest_errors
 from chaosblink.judgement.checkers.finding import Finding, unknown
-from chaosblink.judgement.checkers.outage import commonest_errors, outage_of
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.clients import Client
 
@@ -41,7 +42,7 @@ def refusal(recorded: Round, found: Finding, check: Callable[[Round], Finding]) 
 
 def _refused(client: Client, t0: int) -> list[Operation]:
     """Leave out refusals that belong to the outage: an application may answer so while its database is away."""
-    recovered = outage_of(client, t0).recovered_at or t0
+    recovered = outage_of(client, t0).failures.recovered_at or t0
     refused = [op for op in client.operations if op.reason in REMEDIES]
     return refused if any(op.end <= t0 or op.start > recovered for op in refused) else []
 

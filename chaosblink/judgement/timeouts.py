@@ -35,7 +35,7 @@ def excused(recorded: Round, slow: list[Span], most_ns: float = TIMEOUTS_NS, exc
             if op.outcome != "ok"
             if covered(slow, op.start, op.end + 1) or covered(stalled, op.start, op.end) >= half_limit_ns
         ]
-        if except_outage and (back := outage_of(client, recorded.hit_at).recovered_at):
+        if except_outage and (back := outage_of(client, recorded.hit_at).failures.recovered_at):
             bad = [op for op in bad if op.end < recorded.hit_at or op.start > back]
         if sum(end - start for start, end in joined((op.start, op.end) for op in bad)) <= most_ns:
             prompt_ns = min(PROMPT_MS * 1e6, half_limit_ns)

@@ -47,6 +47,8 @@ class Client:
     pause_ms: float = 0.0
     arrives: bool = False
     """Whether its users keep arriving while earlier ones wait."""
+    excused: Collection[str] = ()
+    """The ids of operations that count as good, whatever happened to them."""
     outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """The cache of `checkers.outage.outage_of`, by the time from which the outage counts."""
 
@@ -139,4 +141,4 @@ def _with_limit_applied(client: Client, excused: Collection[str]) -> Client:
             return replace(op, outcome="unknown", reason=TOO_SLOW)
         return op
 
-    return replace(client, operations=[judged(op) for op in client.operations])
+    return replace(client, operations=[judged(op) for op in client.operations], excused=excused)

@@ -33,6 +33,8 @@ class RoundRules:
     """A late time is not timed if the cores were full before the fault."""
     own_actions_must_succeed: bool = False
     """An experiment has not run to its end if one of the user's own actions has failed."""
+    held_is_down: bool = False
+    """A promise limits the outage, which includes held requests. Otherwise, it limits only the time with failures."""
 
     @classmethod
     def of(cls, facts: RoundFacts) -> RoundRules:
@@ -47,6 +49,7 @@ class RoundRules:
             refusing_is_down=release >= (0, 7),
             full_cores_excuse=release >= (0, 8),
             own_actions_must_succeed=release >= (0, 8),
+            held_is_down=release >= (0, 8),
         )
 
 

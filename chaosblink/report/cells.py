@@ -19,7 +19,6 @@ from chaosblink.judgement.impact.fault import ApplicationImpact, DataImpact
 from chaosblink.judgement.impact.service import (
     LOGINS_AFTER_WAVE,
     NO_FAILED_LOGINS,
-    STALL_MS,
     LoginImpact,
     OutageTime,
     WriteImpact,
@@ -131,8 +130,8 @@ def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
     if writes.no_failures and writes.failed:
         where = " to other stores" if downtime.checker or writes.no_failures.checker == "bystanders" else ""
         yield f"{counted(writes.failed, 'write')}{where} failed"
-    if downtime.worst and (served_ms := downtime.worst.outage.served_ms) and downtime.checker != EACH:
-        yield f"writes worked for {seconds(served_ms)} of that time"
+    if downtime.checker not in AFTER and (writes.time.ms or 0) <= (downtime.bound or 0) < (downtime.judged_ms or 0):
+        yield f"writes needed {seconds(downtime.judged_ms)} to recover for good"
     if downtime.only_logins_late:
         yield "writes were back in time, but their promise also covers logins"
 
@@ -153,9 +152,6 @@ def _write_details(writes: WriteImpact) -> Iterator[str]:
     if worst := writes.downtime.worst:
         yield from _about_other_rounds(writes.downtime, worst)
         yield from _about_worst_round(writes.downtime, worst)
-        longest_gap_ms = max(each.outage.longest_gap_ms for each in writes.downtime.rounds)
-        if not worst.ms and longest_gap_ms >= STALL_MS:
-            yield f"writes waited up to {seconds(longest_gap_ms)}"
         if (not_counted_ms := max((each.ms for each in writes.downtime.not_counted), default=0)) > worst.ms:
             yield f"{seconds(not_counted_ms)} in a round that did not count"
     if writes.other_store_ms > (writes.time.ms or 0):
@@ -175,13 +171,13 @@ def _about_other_rounds(downtime: Downtime[R], worst: RoundDowntime[R]) -> Itera
 
 def _about_worst_round(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterator[str]:
     """Yield the shape of its outage, unless that was one interruption from the fault on."""
-    first_outage_ms = worst.outage.ms
-    if downtime.checker == EACH and worst.outage.interruptions > 1:
-        yield f"{worst.outage.interruptions} interruptions of up to {seconds(downtime.judged_ms)}"
-    elif first_outage_ms and worst.ms > first_outage_ms:
-        yield f"back after {seconds(first_outage_ms)}, then failed again"
-    elif worst.ms and first_outage_ms == 0:
-        start_ms, _ = worst.outage.spans[0]
+    spans = worst.outage.spans
+    start_ms, end_ms = spans[0] if spans else (0, 0)
+    if downtime.checker == EACH and len(spans) > 1:
+        yield f"{len(spans)} interruptions of up to {seconds(downtime.judged_ms)}"
+    elif len(spans) > 1:
+        yield f"back after {seconds(end_ms)}, then failed again"
+    elif start_ms >= 1000:
         yield f"starting {seconds(start_ms)} after the fault"
     if downtime.checker == AFTER_HEAL and (late_ms := downtime.judged_ms) is not None:
         yield f"back {seconds(late_ms)} after the fault ended" if late_ms else "back before the fault ended"
@@ -246,9 +242,7 @@ def _failures(logins: LoginImpact) -> Iterator[str]:
 
 
 def _locked_out(logins: LoginImpact) -> Iterator[str]:
-    during = "" if logins.excused_ms is None else " while logins were down"
-    if (logins.excused_ms or 0) > (logins.time.ms or 0) + 100:  # a row rounds to 0.1 s
-        during += f" ({seconds(logins.excused_ms)} with all failed logins and background requests)"
+    during = " while logins were down" if logins.excused else ""
     for count, when in ((logins.locked_out, during), (logins.locked_out_before, " before the fault")):
         if count:
             yield f"{'1 person' if count == 1 else f'{count:,} people'} never got in{when}"

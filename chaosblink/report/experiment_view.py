@@ -98,7 +98,7 @@ def _charts(rounds: list[RoundFigures], verdicts: list[Verdict]) -> list[Figure]
     recoveries = {one.name: one.recovery for one in rounds if one.recovery}
     steps = chart_rounds.recovery_bars(recoveries, {one.name: one.hits for one in rounds})
     outages = {
-        name: [outage.whole_ms if outage else None for outage in by_round]
+        name: [outage.ms if outage and outage.ended else None for outage in by_round]
         for name, by_round in tables.outages_in_focus(rounds).items()
     }
     return list(filter(None, [steps, chart_rounds.outage_strip(outages, _bounds(rounds, verdicts))]))

@@ -15,9 +15,10 @@ import msgspec
 
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import PlatformError
+from chaosblink.judgement import attempts
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import outage_of
-from chaosblink.judgement.checkers.rounds import Round, superseded
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.verdicts import verdicts_of
@@ -137,7 +138,7 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
     bounds = [each.bound / 1000 for each in about_load if each.bound]
     times = []
     for each in run.experiments:
-        left_out = superseded(each.rounds)
+        left_out = attempts.left_out([one for one in about_load if one.experiment == each.name], each.rounds)
         times += [_recovery_s(one) for one in each.rounds if one.t0 is not None and one.number not in left_out]
     longest = max(times, default=math.inf)
     return Step(
@@ -159,8 +160,8 @@ def _is_loaded(path: str) -> bool:
 
 def _recovery_s(recorded: Round) -> float:
     users = [each for path in filter(_is_loaded, recorded.clients) for each in recorded.users_of(path)]
-    outages = [outage_of(each, recorded.hit_at).whole_ms for each in users]
-    return max((math.inf if ms is None else ms / 1000 for ms in outages), default=math.inf)
+    outages = [outage_of(each, recorded.hit_at) for each in users]
+    return max((each.ms / 1000 if each.ended else math.inf for each in outages), default=math.inf)
 
 
 def is_in(folder: Path) -> bool:

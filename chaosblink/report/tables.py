@@ -115,14 +115,10 @@ def by_path(rounds: list[RoundFigures]) -> Table:
 
 
 def _path(name: str, path: PathFigures) -> Cells:
-    outage, available = path.outage, path.outage.availability if path.outage else None
     return {
         "Path": path.path,
         "Round": name,
-        ("Outage", "ms"): _whole(outage),
-        ("Downtime", "ms"): outage and round(outage.downtime_ms),
-        ("Longest gap", "ms"): outage and round(outage.longest_gap_ms),
-        ("Available", "% after the fault"): None if available is None else f"{100 * available:.2f}",
+        ("Outage", "ms"): _whole(path.outage),
         ("Operations", ""): path.total,
         ("Succeeded", ""): path.acknowledged,
         ("Failed", ""): path.failed,
@@ -133,9 +129,9 @@ def _path(name: str, path: PathFigures) -> Cells:
 
 def _whole(outage: Outage | None) -> int | str | None:
     """Return the milliseconds; `over 12,000` where the path was not back when the recording ended."""
-    if outage and outage.whole_ms is None and outage.failed:
-        return f"over {amount(round(outage.whole_at_least_ms))}"
-    return round(outage.whole_ms or 0) if outage else None
+    if outage and not outage.ended and outage.failed:
+        return f"over {amount(round(outage.ms))}"
+    return round(outage.ms) if outage else None
 
 
 def _percent(share: float | None) -> int | None:

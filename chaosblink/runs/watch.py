@@ -17,7 +17,7 @@ from typing import Any
 from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
-from chaosblink.judgement.checkers.outage import commonest_errors, described
+from chaosblink.judgement.checkers.failures import commonest_errors, described
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
 from chaosblink.recording.clients import Client, as_operation, gathered
 from chaosblink.waiting import Timeout, until

@@ -71,9 +71,9 @@ def _lag(rounds: Sequence[Round]) -> str:
     for one in rounds:
         writers = [one.clients[f"postgresql/{kind}"] for kind in ("persistent", "fresh")]
         logins, writes = ([outage_of(each, one.hit_at) for each in some] for some in (one.users_of(LOGIN), writers))
-        if any(each.whole_ms is None for each in (*logins, *writes)):
+        if not all(each.ended for each in (*logins, *writes)):
             return f"no recovery in round {one.number}"
-        logins_ms, writes_ms = (max(each.whole_at_least_ms for each in some) for some in (logins, writes))
+        logins_ms, writes_ms = (max(each.ms for each in some) for some in (logins, writes))
         lags.append(max(0.0, logins_ms - writes_ms) / 1000)
     return f"up to {max(lags):.1f} s, {mean(lags):.1f} s on average" if lags else ""
 

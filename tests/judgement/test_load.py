@@ -12,6 +12,7 @@ from chaosblink.judgement.impact import measured
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import check_rounds, judge_experiment
 from chaosblink.recording.recorded_run import Run, RunExperiment
+from chaosblink.recording.round_rules import RoundRules
 from chaosblink.report import stated_load
 from tests.support.synthetic_history import T0, a_round, around
 from tests.support.synthetic_scenarios import MS, SECOND
@@ -78,6 +79,7 @@ def test_a_round_in_another_set_can_still_break_it():
 def test_a_round_of_an_earlier_release_keeps_its_verdicts():
     recorded = loaded(1, selector="redis/master@3")
     del recorded.settings["locust_rate"]
+    recorded.rules = RoundRules.of(recorded.settings)
     assert judged([recorded], replace(LOGINS, needs_set=1), COUNTS) == ["pass", "pass"]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -43,6 +44,12 @@ def around(
     calm = 150 * interval_ms / 1000
     begin = T0 - round(calm * SECOND)
     return history([("ok", calm), *after], path, interval_ms, begin)
+
+
+def held(operations: list[Operation], since_s: float, until_s: float) -> list[Operation]:
+    """The operations that start between these times after t0 are all answered at the end."""
+    since, until = (T0 + round(seconds * SECOND) for seconds in (since_s, until_s))
+    return [replace(op, end=max(op.end, until)) if since <= op.start < until else op for op in operations]
 
 
 def a_round(

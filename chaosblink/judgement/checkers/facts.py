@@ -82,7 +82,7 @@ class What(Wording):
     )
     SHARE_OF_CRASH = (
         "{detail}",
-        "counted from the first failed write, the median outage took {ms}{allowed}, and that of a crash {was_ms}",
+        "the median outage took {ms}{allowed}, and that of a crash {was_ms}",
     )
     # Data and leaders
     LOST = "{server} lacks {count} of {of} acknowledged writes"

@@ -106,8 +106,7 @@ def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
     if thin:
         return unknown("; ".join(thin))
-    gap = max(each.longest_gap_ms for each in outages)
-    return Finding("pass", failed, f"{len(paths)} paths, longest time without a success {gap:g} ms")
+    return Finding("pass", failed, f"{len(paths)} paths, longest outage {max(each.ms for each in outages):g} ms")
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)

@@ -12,11 +12,12 @@ from typing import Any
 from chaosblink.history import MAINTENANCE, store_of
 from chaosblink.judgement.checkers import outage
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.failures import on_the_clock
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
-from chaosblink.judgement.checkers.windows import Span, joined
+from chaosblink.judgement.checkers.windows import Span, joined, total_ms
 from chaosblink.recording.clients import Client
 from chaosblink.recording.files import APPLICATIONS, HISTORY, PATIENT, TIMELINE
 
@@ -89,16 +90,22 @@ def measuring(recorded: Round) -> list[Client]:
 
 def interruptions(clients: list[Client], t0: int) -> list[Span]:
     """Return the times (ns) after `t0` in which any of these clients was without service."""
-    away = (span for client in clients for span in outage.outage_of(client, t0).spans)
-    return joined((t0 + int(start * 1e6), t0 + int(end * 1e6)) for start, end in away)
+    return joined(span for client in clients for span in on_the_clock(outage.outage_of(client, t0).spans, t0))
+
+
+def _failing(clients: list[Client], t0: int) -> list[Span]:
+    """Return the times (ns) after `t0` in which operations of any of these clients were bad."""
+    failures = (outage.outage_of(client, t0).failures for client in clients)
+    return joined(span for each in failures for span in on_the_clock(each.spans, t0))
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE)
 def total_outage(recorded: Round, bound: float) -> Finding:
     """Check that all interruptions add up to at most `bound` ms. Those that overlap count once."""
     clients = measuring(recorded)
-    spans = interruptions(clients, recorded.hit_at)
-    total = milliseconds(sum(end - start for start, end in spans))
+    down, failing = interruptions(clients, recorded.hit_at), _failing(clients, recorded.hit_at)
+    total = outage.deciding_ms(recorded, bound, total_ms(down), total_ms(failing))
+    spans = failing if total == total_ms(failing) else down
     times, limit = "once" if len(spans) == 1 else f"{len(spans)} times", bound if total > bound else None
     summary = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=limit, detail=times)
     if total > bound:

@@ -11,11 +11,12 @@ from collections import Counter
 from chaosblink.history import Arrival
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.failures import on_the_clock
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.sent_load import missing_arrivals
-from chaosblink.judgement.checkers.windows import Span, joined
+from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.recording.files import ARRIVALS, HISTORY, LOAD, TIMELINE
 
 FATES = {"gave up": "gave up", "crowded": "found too many others waiting"}
@@ -48,11 +49,15 @@ def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
 
 
 def login_outages(recorded: Round) -> list[Span]:
-    """Return when logins were down after the fault, for the login prober or for Locust (ns)."""
-    t0, spans = recorded.hit_at, list[tuple[float, float]]()
+    """Return when logins were down after the fault, for the login prober or for Locust (ns).
+
+    An interruption without a failure excuses nobody, because a promise that no login fails does not limit it.
+    """
+    t0, spans = recorded.hit_at, list[Span]()
     for each in (outage_of(client, t0) for client in recorded.users_of(LOGIN)):
-        spans += [*each.down_spans, *(each.spans if each.ms is None else ())]  # `down_ms` is then only a lower bound
-    return joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans)
+        failing = on_the_clock(each.failures.spans, t0)
+        spans += [span for span in on_the_clock(each.spans, t0) if covered(failing, *span)]
+    return joined(spans)
 
 
 def _before_the_fault(recorded: Round) -> list[Arrival]:

@@ -14,11 +14,12 @@ from statistics import median
 
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.failures import on_the_clock
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round, superseded
 from chaosblink.judgement.checkers.slowness import FULL, TOO_SMALL, extended, full_before, starved, untimed
-from chaosblink.judgement.checkers.windows import overlap
+from chaosblink.judgement.checkers.windows import overlap, total_ms
 from chaosblink.recording.files import HISTORY, TIMELINE
 from chaosblink.recording.round_folder import load
 
@@ -76,26 +77,32 @@ class _Cost:
 def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
     found = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
     left_out = superseded(each.outline for each in found)
-    return [each for each in found if each.outline.number not in left_out]
+    return [_timed_attempt(each, found) for each in found if each.outline.number not in left_out]
+
+
+def _timed_attempt(last: _Cost, every: list[_Cost]) -> _Cost:
+    """Return an earlier attempt in place of a repeat, if only the repeat's outage fell on a slow machine."""
+    repeat = last.outline
+    if not (repeat.rules.held_is_down and repeat.settings.get("retimes") and last.untimed_ms):
+        return last
+    attempts = (each for each in every if (each.outline.repeats or each.outline.number) == repeat.repeats)
+    return next((each for each in attempts if not (each.untimed_ms or "own_trouble" in each.outline.settings)), last)
 
 
 @cache
 def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
-    """Return a round's downtime; None if it was not measured.
-
-    The downtime begins with the first bad write, because a leader keeps serving for a moment before it hands over.
-    """
+    """Return a round's downtime; None if it was not measured."""
     recorded = load(folder)
     if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE):
         return None
     found = [outage_of(recorded.users_of(recorded.named(path))[0], recorded.t0) for path in paths]
-    if any(path.ms is None for path in found):
+    if not all(path.failures.recovered for path in found):
         return None
-    longest = max(found, key=lambda path: path.downtime_ms)
-    spans = [(recorded.t0 + int(start * 1e6), recorded.t0 + int(end * 1e6)) for start, end in longest.spans]
+    by_path = [path.spans if recorded.rules.held_is_down else path.failures.spans for path in found]
+    spans = max((on_the_clock(each, recorded.t0) for each in by_path), key=total_ms)
     slow_ms, stalled_ms = (milliseconds(overlap(each, spans)) for each in (untimed(recorded), stalls(recorded)))
     return _Cost(
-        longest.downtime_ms,
+        total_ms(spans),
         slow_ms,
         stalled_ms,
         late_clients=bool(disturbance(recorded)),

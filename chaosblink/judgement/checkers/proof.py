@@ -172,7 +172,7 @@ def recording(recorded: Round, bound: float) -> Finding:
     paths = recorded.paths(focus=True)
     if not paths:
         return unknown("round.json names no path of the component under fault")
-    recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).recovered_at for path in paths}
+    recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).failures.recovered_at for path in paths}
     thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
     if unloaded := load_gap(recorded):
         thin.append(unloaded)

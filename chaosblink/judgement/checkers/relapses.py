@@ -15,7 +15,7 @@ from itertools import dropwhile, takewhile
 from typing import Final
 
 from chaosblink.history import OWN_PATH, Operation
-from chaosblink.judgement.checkers.outage import commonest_errors
+from chaosblink.judgement.checkers.failures import commonest_errors
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, covered, joined
 from chaosblink.recording.clients import TOO_SLOW, Client
 

@@ -16,8 +16,9 @@ from chaosblink.history import Operation
 from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import Fact, What, errors_of, names
+from chaosblink.judgement.checkers.failures import described, failures_of
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
-from chaosblink.judgement.checkers.outage import described, outage_of
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window
 from chaosblink.recording.clients import Client
@@ -86,7 +87,7 @@ def until(client: Client, moment: int) -> Client:
 
 def calm_since(clients: Iterable[Client], fault_over: int) -> int:
     """Return the time (ns) by which the fault was over and every client had recovered once."""
-    return max([fault_over, *(outage_of(each, fault_over).recovered_at or 0 for each in clients)])
+    return max([fault_over, *(outage_of(each, fault_over).failures.recovered_at or 0 for each in clients)])
 
 
 def _too_short(recorded: Round, client: Client, begun: int) -> str:
@@ -106,7 +107,7 @@ def down_before(client: Client, begun: int) -> Fact | None:
     before = until(client, begun)
     if sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
         return None
-    ms = outage_of(before, before.operations[0].end).downtime_ms
+    ms = round(sum(failures_of(before, before.operations[0].end).lengths_ms), 1)
     fact = Fact(What.DOWN_BEFORE, [client.title], ms=ms, errors=errors_of(before.operations))
     return fact if ms > milliseconds(SHORTEST_NS) else None
 
@@ -184,7 +185,7 @@ def phases(recorded: Round, path: str) -> dict[str, Phase] | None:
         return None
     t0, operations = recorded.t0, client.operations
     found, last = outage_of(client, t0), operations[-1].start
-    back = last if found.whole_ms is None else t0 + int((found.ms or 0) * 1e6)
+    back = t0 + int(found.failures.recovery_ms * 1e6) if found.ended else last
     over = max(back, recorded.reverted or t0, t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6))
     return {
         "before": _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),

@@ -17,7 +17,7 @@ from chaosblink.judgement.checkers import durability
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.outage import worst
+from chaosblink.judgement.checkers.outage import outage_of, worst
 from chaosblink.judgement.checkers.plain_writes import distance_ms
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.judgement.checkers.rounds import T0, Round
@@ -59,6 +59,8 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
         if long_series[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
             return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
         ms = 0.0 if long_series[-1] is series[0] else milliseconds(long_series[-1][0].end - ended)
+        if wave.rules.held_is_down:
+            ms = max(ms, outage_of(wave.users_of("login")[0], ended).ms)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
     return _each_wave(recorded, judge)

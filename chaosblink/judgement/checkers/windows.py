@@ -58,3 +58,8 @@ def covered(spans: Iterable[Span], start: float, end: float) -> int:
 def overlap(spans: Sequence[Span], others: Iterable[Span]) -> int:
     """Return the time (ns) that two series of spans have in common."""
     return sum(covered(spans, start, end) for start, end in others)
+
+
+def total_ms(spans: Iterable[Span]) -> float:
+    """Return the sum of the spans' lengths in ms."""
+    return round(sum(end - start for start, end in spans) / 1e6, 1)

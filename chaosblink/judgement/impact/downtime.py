@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from math import inf
 from typing import Generic, TypeVar
 
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import Outage
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.measured import MeasuredRound
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, Verdict
 
@@ -28,12 +30,16 @@ class RoundDowntime(Generic[R]):
 
     round: R
     outage: Outage
-    ms: float
+
+    @property
+    def ms(self) -> float:
+        """The time without writes."""
+        return self.outage.ms
 
     @property
     def complete(self) -> bool:
         """Whether writes were back at the end; otherwise `ms` is only a lower bound."""
-        return self.outage.whole_ms is not None or not self.outage.failed
+        return self.outage.ended or not self.outage.failed
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +77,7 @@ def downtimes(verdicts: Sequence[Verdict], rounds: Sequence[R]) -> list[Downtime
     about_writes = [each for each in verdicts if each.checker in TIMED and covers_a_writer(each.terms.paths)]
     if promised := [_under_promise(each, rounds) for each in about_writes if each.verdict != NOT_RUN]:
         return sorted(promised, key=_importance)
-    longest = (_longest(one, [path.path for path in one.paths], checker="") for one in rounds)
+    longest = (_longest(one, [path.path for path in one.paths]) for one in rounds)
     return [Downtime("", None, NOT_RUN, [each for each in longest if each], [], None)]
 
 
@@ -95,26 +101,32 @@ def _under_promise(verdict: Verdict, rounds: Sequence[R]) -> Downtime[R]:
     counted: list[RoundDowntime[R]] = []
     not_counted: list[RoundDowntime[R]] = []
     for one in rounds:
-        if longest := _longest(one, [one.recorded.named(path) for path in paths], checker):
+        if longest := _longest(one, paths):
             (counted if verdict.counts_round(one.recorded.number) else not_counted).append(longest)
     if not counted or checker == AFTER_HEAL:
         return Downtime(checker, bound, verdict.verdict, counted, not_counted, verdict.worst)
     # The verdict's own figure may be that of the logins, so the writers' is taken from the rounds.
-    judged_ms = max(each.outage.longest_downtime_ms if checker == EACH else each.ms for each in counted)
+    rounds_and_outages = [(one.round.recorded, each) for one in counted for each in _outages(one.round, paths)]
+    judged_ms = max(judged(outage, recorded, verdict) for recorded, outage in rounds_and_outages)
     in_time = bool(bound and judged_ms <= bound) and all(each.complete for each in counted)
     only_logins_late = in_time and LOGIN in paths and verdict.verdict in (FAIL, NOT_TIMED)
     return Downtime(checker, bound, verdict.verdict, counted, not_counted, judged_ms, only_logins_late)
 
 
-def _longest(one: R, paths: Sequence[str], checker: str) -> RoundDowntime[R] | None:
-    """Return the longest time of the writers among `paths`; None if none wrote after the fault.
+def judged(outage: Outage, recorded: Round, verdict: Verdict) -> float:
+    """Return the time that a promise about the whole outage, or about each interruption, compares with its bound."""
+    bound = inf if verdict.bound is None else verdict.bound
+    return outage.judged_longest_ms(recorded, bound) if verdict.checker == EACH else outage.judged_ms(recorded, bound)
 
-    Between faults in a row a path never stays up long enough to count as back, so only its interruptions add up.
-    """
-    outages = [path.outage for path in one.paths if path.path in paths and path.writes and path.outage]
-    times = [
-        RoundDowntime(one, outage, outage.downtime_ms if checker == EACH else outage.whole_at_least_ms)
-        for outage in outages
-        if outage.operations
-    ]
-    return max(times, key=lambda each: (each.outage.down_at_end, each.ms, each.outage.longest_gap_ms), default=None)
+
+def _longest(one: R, paths: Sequence[str]) -> RoundDowntime[R] | None:
+    """Return the longest time of the writers among `paths`; None if none wrote after the fault."""
+    longest = max(_outages(one, paths), key=lambda each: (each.down_at_end, each.ms), default=None)
+    return RoundDowntime(one, longest) if longest else None
+
+
+def _outages(one: MeasuredRound, paths: Sequence[str]) -> list[Outage]:
+    """Return the outage of each of a promise's `paths` that wrote after the fault."""
+    named = [one.recorded.named(path) for path in paths]
+    outages = [path.outage for path in one.paths if path.path in named and path.writes and path.outage]
+    return [each for each in outages if each.operations]

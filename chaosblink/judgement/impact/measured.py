@@ -126,7 +126,7 @@ class MeasuredRound:
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
         outages = [one.outage for one in self.paths if one.focus and one.outage]
-        return max((float("inf") if outage.whole_ms is None else outage.whole_ms for outage in outages), default=-1.0)
+        return max((outage.ms if outage.ended else float("inf") for outage in outages), default=-1.0)
 
 
 def has_a_store(rounds: Sequence[MeasuredRound]) -> bool:
@@ -173,22 +173,25 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
     )
     if (t0 := recorded.t0) is None:
         return without_fault
-    logins_back_at = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
     libraries = {op.path for op in recorded.applications} & recorded.clients.keys()
     is_maintenance = maintenance.facts(recorded)  # which has no single failover
     return replace(
         without_fault,
-        recovery=None
-        if is_maintenance
-        else recovery_of(recorded, None if logins_back_at is None else (logins_back_at - t0) / 1e6),
+        recovery=None if is_maintenance else recovery_of(recorded, _logins_back_ms(paths)),
         logins=logins(recorded),
         machine=measured(recorded),
         only_restarted=has_leader(recorded) and only_restarted(recorded),
         served=served(recorded),
         people=people(recorded),
-        libraries={path: outage_of(recorded.clients[path], t0).whole_at_least_ms for path in libraries},
+        libraries={path: outage_of(recorded.clients[path], t0).ms for path in libraries},
         locked_out=locked_out(recorded),
     )
+
+
+def _logins_back_ms(paths: list[PathFigures]) -> float | None:
+    """Return when the login prober's last interruption ended; None if it was not seen to end."""
+    outage = next((one.outage for one in paths if one.path == "login"), None)
+    return max((end for _, end in outage.spans), default=0.0) if outage and outage.ended else None
 
 
 def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:

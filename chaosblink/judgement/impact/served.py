@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
-from chaosblink.judgement.checkers.people import FATES, login_outages
+from chaosblink.judgement.checkers.people import FATES
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import waited_for_undo
@@ -42,6 +42,12 @@ class Served:
     """The outages of the login prober and of Locust."""
     slowest_login_ms: float | None = None
     """The longest that a person waited from the fault on, with all retries, to get in or to give up."""
+
+    @property
+    def login_outage(self) -> Outage | None:
+        """The round's outage of logins: the worse of the prober's and Locust's."""
+        measured = [each for each in self.login_outages if each.operations]
+        return max(measured, key=lambda each: each.ms, default=None)
 
 
 def served(recorded: Round) -> Served:
@@ -93,17 +99,13 @@ class LockedOut:
 
     before: frozenset[tuple[int, int]] = frozenset()
     after: frozenset[tuple[int, int]] = frozenset()
-    down_ms: float = 0.0
-    """For how long an outage of logins excused them."""
 
 
 def locked_out(recorded: Round) -> LockedOut:
     """Return the people of a round who never got in."""
     visits = frozenset((each.due, each.end) for each in recorded.arrivals if each.outcome in FATES)
     after = frozenset(visit for visit in visits if visit[1] > recorded.hit_at)
-    return LockedOut(
-        visits - after, after, sum(end - start for start, end in login_outages(recorded)) / 1e6 if after else 0
-    )
+    return LockedOut(visits - after, after)
 
 
 def _outcome(person: Arrival) -> str:

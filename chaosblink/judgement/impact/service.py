@@ -15,14 +15,21 @@ from typing import NamedTuple
 from chaosblink.history import LOCUST, OWN_PATH, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.logins import Logins
-from chaosblink.judgement.checkers.outage import Outage
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, covers_a_writer, downtimes, of_servers
+from chaosblink.judgement.impact.downtime import (
+    AFTER_HEAL,
+    EACH,
+    Downtime,
+    covers_a_writer,
+    downtimes,
+    judged,
+    of_servers,
+)
 from chaosblink.judgement.impact.measured import MeasuredRound, has_a_store
 from chaosblink.judgement.impact.served import SLOW
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, Verdict, worst_word
 
 STALL_MS = 1000
-"""The shortest pause between successful writes, or extra outage of a client library, that is reported."""
+"""The shortest extra outage of a client library that is reported."""
 
 # The names of checkers.
 NO_FAILED_WRITES = ("steady", "bystanders")
@@ -40,8 +47,13 @@ class OutageTime:
     checker: str = ""
     bound: float | None = None
     judged_ms: float | None = None
-    """The figure that is compared with the bound."""
+    """The time that the bound was compared with.
+
+    It is `ms`, unless the promise limits only a part of that, failures went on for longer, or `by_older_rule`.
+    """
     allows_no_failure: bool = False
+    by_older_rule: bool = False
+    """Whether the run is from a release that judged the time with failures, and did not count held requests."""
 
 
 def worst_of(verdicts: Iterable[Verdict]) -> Verdict | None:
@@ -185,6 +197,7 @@ def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict
         bound=downtime.bound,
         judged_ms=downtime.judged_ms,
         allows_no_failure=allows_no_failure,
+        by_older_rule=bool(worst and not worst.round.recorded.rules.held_is_down),
     )
 
 
@@ -246,8 +259,8 @@ class LoginImpact:
     locked_out: int
     """The people who never got in, from the fault on."""
     locked_out_before: int
-    excused_ms: float | None
-    """If an outage of logins excuses those people, its length."""
+    excused: bool
+    """Whether an outage of logins excuses those people."""
 
 
 def is_about_logins(verdict: Verdict) -> bool:
@@ -259,10 +272,9 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
     """Return the failed logins of all rounds, and the time without logins in the worst."""
     about_logins = [*filter(is_about_logins, verdicts)]
     promise = _with_figure_of_logins(worst_of(about_logins), rounds)
-    outages = [each for one in rounds for each in one.served.login_outages if each.operations]
-    never_back = sum(any(each.down_at_end for each in one.served.login_outages) for one in rounds) if outages else None
-    faults_in_a_row = any(each.checker in (EACH, LOGINS_AFTER_WAVE) for each in about_logins)
-    time = _time_without_logins(promise, outages, faults_in_a_row)
+    time = _time_without_logins(promise, rounds)
+    down_at_end = [any(each.down_at_end for each in one.served.login_outages) for one in rounds]
+    never_back = None if time.ms is None else sum(down_at_end)
     after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST))
 
     # The time before a round's fault also belongs to the previous round, so a visit may be in both.
@@ -284,7 +296,7 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
         needed_undo=bool(after.needed_undo),
         locked_out=locked_out,
         locked_out_before=len(before),
-        excused_ms=max((one.down_ms for one in visits), default=0) if about_people == PASS else None,
+        excused=about_people == PASS,
     )
 
 
@@ -292,27 +304,31 @@ def _with_figure_of_logins(verdict: Verdict | None, rounds: Sequence[MeasuredRou
     """Lower the figure of a promise about each interruption to that of the logins, if it also covers writes."""
     if not (verdict and verdict.checker == EACH and verdict.worst and covers_a_writer(verdict.terms.paths)):
         return verdict
-    interruptions = (each.longest_downtime_ms for one in rounds for each in one.served.login_outages)
-    longest = min(verdict.worst, max(interruptions, default=verdict.worst))
+    longest = min(verdict.worst, max(_judged_logins(verdict, rounds), default=verdict.worst))
     return replace(verdict, measured=replace(verdict.measured, max=longest))
 
 
-def _time_without_logins(promise: Verdict | None, outages: list[Outage], faults_in_a_row: bool) -> OutageTime:
-    """Return the worst round's time. Between faults in a row, only the interruptions add up."""
-    ms = max((each.downtime_ms if faults_in_a_row else each.down_ms for each in outages), default=None)
+def _judged_logins(promise: Verdict, rounds: Sequence[MeasuredRound]) -> list[float]:
+    """Return each time without logins that a promise has compared with its bound."""
+    outages = ((each, one.recorded) for one in rounds for each in one.served.login_outages if each.operations)
+    return [judged(outage, recorded, promise) for outage, recorded in outages]
+
+
+def _time_without_logins(promise: Verdict | None, rounds: Sequence[MeasuredRound]) -> OutageTime:
+    """Return the worst round's time, together with what is promised about it."""
+    ms = max((outage.ms for one in rounds if (outage := one.served.login_outage)), default=None)
     if promise is None:
         return OutageTime(ms=ms)
-    verdict, checker, bound = promise.verdict, promise.checker, promise.bound
-    if checker == NO_FAILED_LOGINS:  # the logins that fail in flight are no outage
-        return OutageTime(ms=0 if verdict == PASS else ms, verdict=verdict, checker=checker, allows_no_failure=True)
-    if checker in (EACH, AFTER_HEAL, LOGINS_AFTER_WAVE):
+    time = OutageTime(ms=ms, verdict=promise.verdict, checker=promise.checker, allows_no_failure=True)
+    if promise.checker == NO_FAILED_LOGINS:
+        return time
+    if promise.checker in (EACH, AFTER_HEAL, LOGINS_AFTER_WAVE):
         judged_ms = promise.worst
     else:
-        whole = (each.downtime_ms if faults_in_a_row else each.whole_at_least_ms for each in outages)
-        judged_ms = max(whole, default=None)
-    return OutageTime(
-        ms=ms, verdict=verdict, checker=checker, bound=bound, judged_ms=judged_ms, allows_no_failure=not bound
-    )
+        judged_ms = max(_judged_logins(promise, rounds), default=None)
+    by_older_rule = any(not one.recorded.rules.held_is_down for one in rounds if one.served.login_outage)
+    bound = promise.bound
+    return replace(time, bound=bound, judged_ms=judged_ms, allows_no_failure=not bound, by_older_rule=by_older_rule)
 
 
 def _tries(rounds: Iterable[Logins | None]) -> Tries:

@@ -27,7 +27,7 @@ def left_behind(broken: Verdict, verdicts: Sequence[Verdict], one: RoundFigures)
         return None
     own = [path for path in broken.terms.paths if path.startswith(OWN_PATH)]
     outages = (path.outage for path in one.paths if path.path in own and path.outage)
-    return next((each for each in outages if each.whole_at_least_ms >= longest.ms + BRIEF_MS), None)
+    return next((each for each in outages if each.ms >= longest.ms + BRIEF_MS), None)
 
 
 def both_times(outage: Outage, verdicts: Sequence[Verdict], one: RoundFigures) -> str:
@@ -36,6 +36,6 @@ def both_times(outage: Outage, verdicts: Sequence[Verdict], one: RoundFigures) -
     assert longest is not None
     store = class_of(store_of(longest.outage.path).partition("-")[0]).title
     back = f"took writes again after {seconds(longest.ms)}" if longest.ms else "kept taking writes"
-    down = "was still down after" if outage.whole_ms is None else "was down for"
+    down = "was down for" if outage.ended else "was still down after"
     name = store_of(outage.path).removeprefix(OWN_PATH)
-    return f"{store} {back}, but your application ({name}) {down} {seconds(outage.whole_at_least_ms)}."
+    return f"{store} {back}, but your application ({name}) {down} {seconds(outage.ms)}."

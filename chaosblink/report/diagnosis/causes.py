@@ -180,7 +180,7 @@ def _with_other_clients(
         quick = ["Writes were back within their limit."] if _in_time(broken, downtimes(verdicts, [one])[0]) else []
         return replace(diagnosis, happened=[*diagnosis.happened, *quick])
     times = application.both_times(outage, verdicts, one)
-    if outage.whole_ms is not None:
+    if outage.ended:
         return replace(diagnosis, happened=[times, *diagnosis.happened])
     happened = [times, *_failed_requests(broken, one, ())]
     return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=diagnosis.evidence)

@@ -62,7 +62,7 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]
     if any(each.unexplained and each.stage == LEADER for each in stages) and not _waits(course, LEADER):
         sentences += [] if course.planned else [NOT_READ]
     client, ms = course.slowest_stock_client
-    if worst.complete and worst.outage.ms and (more := ms - worst.ms) >= BRIEF_MS:
+    if worst.complete and (more := ms - worst.ms) >= BRIEF_MS:
         sentences.append(f"The stock client {client} needed {seconds(more)} more.")
     return " ".join(sentences), stages
 
@@ -93,8 +93,8 @@ def _stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
     Each stage begins as unexplained, except the fault itself and the recovery from it.
     """
     outage, stages = worst.outage, list[OutageStage]()
-    start, back = outage.spans[0] if outage.ms == 0 else (0.0, outage.at_least_ms)
-    never = outage.ms is None
+    start, back = outage.spans[0]
+    never = _never_back(worst)
     later = worst.ms - (back - start)
     for stage, at, words in _moments(worst, back):
         if at is None or (never and at >= back):
@@ -108,6 +108,11 @@ def _stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
     else:
         stages[-1] = replace(stages[-1], end_ms=back)
     return stages + _later(worst, back, later)
+
+
+def _never_back(worst: RoundDowntime[RoundFigures]) -> bool:
+    """Return whether the first interruption was not seen to end."""
+    return len(worst.outage.spans) == 1 and not worst.outage.ended
 
 
 def _later(worst: RoundDowntime[RoundFigures], back: float, later: float) -> list[OutageStage]:
@@ -149,13 +154,13 @@ def _moments(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[tuple[s
         (LEADER, led_ms, f"until {follower} had taken over" if course.planned else led),
         (WRITES, course.accepted_ms, "until it acknowledged a write"),
         (PROXY, course.followed_ms, f"until {proxy} followed" if proxy else "until new connections reached it"),
-        (CLIENTS, None if course.followed_ms is None else worst.outage.ms, f"until {clients} followed"),
+        (CLIENTS, None if course.followed_ms is None else back_ms, f"until {clients} followed"),
     ]
 
 
 def _rest(worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_ms: float, end_ms: float) -> OutageStage:
     """Return the part of the first outage after the last recorded moment."""
-    if worst.outage.ms is None:
+    if _never_back(worst):
         no_leader = worst.round.course.leader_was_hit and not before
         words = "in which no server took over" if no_leader else "in which writes did not return"
     elif before and before[-1].stage == FAULT:

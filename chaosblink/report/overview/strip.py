@@ -50,16 +50,13 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
     if worst is None:
         return None
     one, bound_ms, end_ms, led_ms = worst.round, downtime.bound, None, None
-    if downtime.checker == EACH and worst.outage.interruptions:
+    if downtime.checker == EACH and worst.outage.spans:
         start, stages = "longest", list[float]()
-        spans = [(0.0, max(each.outage.longest_downtime_ms for each in downtime.rounds))]
+        spans = [(0.0, max(each.outage.longest_ms for each in downtime.rounds))]
     else:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
         led_ms = one.recovery.stage("new leader").ms if one.recovery else None
-        first = worst.outage.ms or 0
-        spans = ([(0.0, first)] if first else []) + [
-            (max(at, first), end) for at, end in worst.outage.spans if end > first
-        ]
+        spans = list(worst.outage.spans)
         bound_ms, end_ms = _limits(downtime, worst, spans)
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1

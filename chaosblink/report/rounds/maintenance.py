@@ -16,9 +16,9 @@ from chaosblink.history import MAINTENANCE, OWN_PATH, Event, Operation, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.facts import names, seconds
+from chaosblink.judgement.checkers.failures import commonest_errors
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.maintenance import OUTPUT, changes, facts, interruptions, measuring
-from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, joined
 from chaosblink.report.wording import class_of, counted

@@ -15,7 +15,7 @@ from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, kind_of, store_of
 from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
-from chaosblink.judgement.checkers.outage import outage_of
+from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.stages import Recovery, Stage, instance_of, leads, ms_after, recovery_of, victims_of
 from chaosblink.recording.clients import unused
@@ -73,8 +73,8 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
     fresh = recorded.clients.get(f"{recorded.store}/fresh")
     stock = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
     clients = recorded.clients | {each.path: each for each in unused(recorded.applications)}
-    waited = [(kind_of(path), outage_of(clients[path], t0).ms or 0.0) for path in sorted(stock)]
-    followed_ms = outage_of(fresh, t0).ms if fresh else None
+    waited = [(kind_of(path), _ended_ms(outage_of(clients[path], t0))) for path in sorted(stock)]
+    followed_ms = _followed_ms(outage_of(fresh, t0)) if fresh else None
     try:
         waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])
     except msgspec.ValidationError:
@@ -99,6 +99,16 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
         store=recorded.store,
         traits=traits,
     )
+
+
+def _ended_ms(outage: Outage) -> float:
+    """Return an outage's length; 0 if the client never recovered."""
+    return outage.ms if outage.failures.recovered else 0.0
+
+
+def _followed_ms(fresh: Outage) -> float | None:
+    """Return when the first interruption of new connections ended; 0 without any, None if they never recovered."""
+    return next((end for _, end in fresh.spans), 0.0) if fresh.failures.recovered else None
 
 
 def hit_stores(recorded: Round) -> dict[str, str]:

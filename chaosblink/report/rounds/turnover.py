@@ -83,7 +83,7 @@ def failed_logins(recorded: Round) -> FailedLogins | None:
 def _in_service(recorded: Round) -> Iterator[_Change]:
     """Yield the changes at which logins worked. A server that returns in the middle of an outage has not caused it."""
     t0, prober = recorded.hit_at, recorded.users_of(PATH)[0]
-    spans = [(t0 + start * 1e6, t0 + end * 1e6) for start, end in outage_of(prober, t0).spans]
+    spans = [(t0 + start * 1e6, t0 + end * 1e6) for start, end in outage_of(prober, t0).failures.spans]
     ends = [op.end for op in prober.operations if op.outcome != "ok"]
     # What restarts during a failover, such as a proxy, is part of that failover.
     is_failover = spans and spans[0][0] <= t0 + _SOON_NS and any(_led(recorded, each) for each in victims_of(recorded))

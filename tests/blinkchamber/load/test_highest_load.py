@@ -88,7 +88,7 @@ def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
 
 def test_an_outage_ends_when_arriving_people_are_served_although_earlier_ones_still_hang() -> None:
     sent = [{"start": at * SECOND, "end": (at + 10 * (at < 4)) * SECOND, "ok": at >= 4} for at in range(1, 30)]
-    took = [outage_of(gathered({}, (), (), sent, (), arrives)[LOCUST], 0).whole_ms for arrives in (True, False)]
+    took = [outage_of(gathered({}, (), (), sent, (), arrives)[LOCUST], 0).ms for arrives in (True, False)]
     assert took == [4000, 13000]
 
 

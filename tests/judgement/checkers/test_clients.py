@@ -88,7 +88,7 @@ def with_bystander(pattern: list[tuple[Outcome, float]], interval_ms: int = 100)
 def test_a_bystander_that_keeps_writing_keeps_its_promise() -> None:
     finding = bystanders.check(with_bystander([("ok", 20)]), 0)
     assert finding.verdict == "pass"
-    assert "longest time without a success 100 ms" in finding.why
+    assert "longest outage 0 ms" in finding.why
 
 
 def test_one_failed_write_of_a_bystander_breaks_it() -> None:

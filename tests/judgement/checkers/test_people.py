@@ -155,8 +155,7 @@ def with_people(recorded, *dues_s):
 def test_service_between_two_failures_excuses_no_person(recorded):
     flapping = with_failures(recorded, [(0, 0.5), (4.8, 5.3)])
     found = outage_of(flapping.clients["login"], flapping.hit_at)
-    assert found.down_ms < 2000 < 5000 < found.ms
-    assert sum(end - start for start, end in found.down_spans) == pytest.approx(found.down_ms, abs=1)
+    assert found.ms < 2000 < 5000 < found.failures.recovery_ms
     assert [people.check(with_people(flapping, due), 0).verdict for due in (0.3, 2.5, 5.2)] == ["pass", "fail", "pass"]
 
 
@@ -165,11 +164,10 @@ def remarks(*rounds):
     return answers.logins([kept], [*map(figures, rounds)]).remarks
 
 
-def test_the_row_gives_the_time_that_excused_people_if_it_is_longer_than_its_figure(recorded):
+def test_the_row_says_that_an_outage_excused_people(recorded):
     assert "1 person never got in while logins were down" in remarks(with_people(with_failures(recorded, [(0, 2)]), 1))
     said = remarks(with_people(with_failures(recorded, [(0, 2)], [(10, 12)]), 1, 11))[-1]
-    assert said.startswith("2 people never got in while logins were down (")
-    assert said.endswith(" s with all failed logins and background requests)")
+    assert said == "2 people never got in while logins were down"
 
 
 def test_people_before_the_fault_are_counted_once(recorded):

@@ -9,7 +9,8 @@ import pytest
 from chaosblink.history import Event, write_lines
 from chaosblink.judgement.checkers import planned_change
 from chaosblink.recording.round_folder import load
-from tests.support.synthetic_history import T0, around
+from chaosblink.recording.round_rules import CURRENT
+from tests.support.synthetic_history import T0, around, held
 from tests.support.synthetic_scenarios import MS, SECOND
 
 CRASH, PLANNED = "redis-master-kill", "redis-switchover"
@@ -20,15 +21,16 @@ PATH = "redis-1/persistent"
 def compared(tmp_path):
     """Write the outages (s) of a run's rounds and return the finding on its planned change."""
 
-    def judge(late_tick=0, stall=0, work_us=900, **away):
+    def judge(late_tick=0, stall=0, work_us=900, holds=False, rules=None, **away):
         for name, seconds in {CRASH: away.get("crash", ()), PLANNED: away["planned"]}.items():
             for number, outage in enumerate(seconds, 1):
                 folder = tmp_path / name / f"round-{number:02d}"
                 folder.mkdir(parents=True)
                 (folder / "round.json").write_text(
-                    json.dumps({"component": "redis", "paths": {PATH: {}}, "machine_watched": True})
+                    json.dumps({"component": "redis", "paths": {PATH: {}}, "machine_watched": True, "rules": rules})
                 )
-                write_lines(folder / "history.jsonl", around([("fail", outage), ("ok", 5)], PATH))
+                writes = around([("ok" if holds else "fail", outage), ("ok", 5)], PATH)
+                write_lines(folder / "history.jsonl", held(writes, 0, outage) if holds else writes)
                 ticks = [Event(T0, "tick", {"late": late_tick})]
                 ticks += [Event(T0 + 2 * SECOND, "tick", {"late": stall})] if name == PLANNED else []
                 ticks += [Event(T0 + at * SECOND, "machine", {"work_us": work_us}) for at in range(-3, 9)]
@@ -53,6 +55,22 @@ def test_an_untimed_or_spoilt_attempt_is_left_out_of_the_median(compared, tmp_pa
         file = tmp_path / PLANNED / f"round-{number:02d}/round.json"
         file.write_text(json.dumps(json.loads(file.read_text()) | {"repeats": 1, "retimes": True} | more))
     assert compared(planned=[]).why.startswith("2.0 s (median), 33")
+
+
+def test_a_repeat_on_a_slow_machine_does_not_replace_a_timed_attempt(compared, tmp_path):
+    compared(crash=[6], planned=[2, 8], rules=CURRENT)
+    planned_change._cost.cache_clear()
+    repeat = tmp_path / PLANNED / "round-02"
+    facts = json.loads((repeat / "round.json").read_text())
+    (repeat / "round.json").write_text(json.dumps(facts | {"repeats": 1, "retimes": True}))
+    slow = [Event(T0 + at * SECOND, "machine", {"work_us": 90_000}) for at in range(-3, 9)]
+    write_lines(repeat / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *slow])
+    assert compared(planned=[]).why.startswith("2.0 s (median), 33")
+
+
+@pytest.mark.parametrize(("rules", "verdict"), [(CURRENT, "fail"), ((0, 7), "pass")])
+def test_a_hand_over_that_holds_its_writes_costs_that_time(compared, rules, verdict):
+    assert compared(crash=[4], planned=[3], holds=True, rules=rules).verdict == verdict
 
 
 def test_a_planned_change_that_costs_more_than_half_a_crash_fails(compared):

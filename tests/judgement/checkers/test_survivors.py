@@ -28,7 +28,7 @@ SETS = {"component": "redis", "selector": "redis/replica@2"}
 def test_a_path_that_never_fails_is_steady() -> None:
     finding = steady.check(a_round(around([("ok", 5)])), 0, paths=["{store}/persistent"])
     assert (finding.verdict, finding.measured) == ("pass", 0)
-    assert "longest time without a success" in finding.why
+    assert "longest outage 0 ms" in finding.why
 
 
 def test_one_failure_after_the_fault_is_seen_with_its_reason() -> None:

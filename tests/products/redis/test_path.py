@@ -21,9 +21,10 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
-from chaosblink.judgement.checkers.outage import outage
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.link import RedisRoute
+from chaosblink.recording.clients import Client
 from chaosblink.waiting import until
 from tests.support.claims import free_port
 from tests.support.servers.loopback import PASSWORD
@@ -114,8 +115,8 @@ def test_a_pause_of_about_a_second_is_measured_within_two_intervals(spec: Spec, 
     errors = []
     for began, ended in pauses:
         window = [op for op in operations if op.start < ended + 3_500_000_000]
-        read = outage(window, began, spec.paths[0].path)
-        assert read.ms is not None, read.why
+        read = outage_of(Client(spec.paths[0].path, sorted(window, key=lambda op: op.start)), began)
+        assert read.failures.recovered, read.failures.why
         errors.append(abs(read.ms - (ended - began) / 1e6))
     print(f"errors in ms: {[round(error, 1) for error in errors]}")
     assert statistics.median(errors) <= 2 * INTERVAL_MS

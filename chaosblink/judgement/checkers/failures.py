@@ -1,0 +1,187 @@
+"""Finds when a client's operations were bad, and when the client had recovered for good.
+
+An operation is bad if it fails or exceeds its time limit. t0 is the moment at which the fault took effect. A client has
+recovered once it has had a window: about 50 good operations in a row (`windows`). A prober is a client that starts
+operations at a fixed rate, without waiting for earlier ones. Other clients wait for each answer.
+
+This is not the outage, which `outage` measures: a client may be served between its failures, or be held without any.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from chaosblink.history import Operation
+from chaosblink.judgement.checkers.facts import errors_of
+from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
+from chaosblink.recording.clients import TOO_SLOW, Client
+
+RETRY_NS = 1_100_000_000
+"""A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failures:
+    """One client's bad operations after t0. Times are in ms after t0, except `recovered_at`, which is in ns."""
+
+    recovered: bool = False
+    recovery_ms: float = 0.0
+    """When its first window began; 0 if nothing was bad until then. Only a lower bound unless it has `recovered`."""
+    recovered_at: int | None = None
+    down_at_end: bool = False
+    why: str = ""
+    """Why it has not recovered, or is down at the end."""
+    spans: tuple[tuple[float, float], ...] = ()
+    """Start and end of each series of bad operations."""
+    failed: int = 0
+    operations: int = 0
+
+    @property
+    def unsteady_ms(self) -> float:
+        """The time until the first recovery, plus every later series of bad operations."""
+        later = (max(0.0, end - max(start, self.recovery_ms)) for start, end in self.spans if self.recovered)
+        return round(self.recovery_ms + sum(later), 1)
+
+    @property
+    def lengths_ms(self) -> list[float]:
+        """The length of each series of bad operations."""
+        return [round(end - start, 1) for start, end in self.spans]
+
+
+def failures_of(client: Client, t0: int) -> Failures:
+    """Return the failures of any client after `t0` (ns)."""
+    return _of_prober(client, t0) if client.is_prober else _of_waiting(client, t0)
+
+
+def bad_series(client: Client, operations: Sequence[Operation]) -> list[Span]:
+    """Return the span (ns) of each series of bad ones among a client's `operations`, up to the next success."""
+    if client.is_prober:
+        return _series_of_prober(operations)
+    by_request: dict[str, list[Operation]] = {}
+    for op in operations:
+        by_request.setdefault(op.request, []).append(op)
+    return joined(span for alike in by_request.values() for span in _series_of_waiting(alike, client.arrives))
+
+
+def after_t0(spans: Iterable[Span], t0: int) -> tuple[tuple[float, float], ...]:
+    """Convert spans from ns of the run's clock to ms after `t0`."""
+    return tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans)
+
+
+def on_the_clock(spans_ms: Iterable[tuple[float, float]], t0: int) -> list[Span]:
+    """Convert spans from ms after `t0` to ns of the run's clock."""
+    return [(t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans_ms]
+
+
+def described(client: Client, request: str) -> str:
+    """Return a client's name in a sentence, with the kind of request if it has several."""
+    return f"{client.title} ({request})" if request else client.title
+
+
+def commonest_errors(operations: Iterable[Operation]) -> str:
+    """Return the commonest reasons of bad operations, as the end of a sentence."""
+    reasons = ", ".join(each.worded(plain=False) for each in errors_of(operations))
+    return reasons and f": {reasons}"
+
+
+def _of_prober(client: Client, t0: int) -> Failures:
+    """Return the failures among the operations that a prober started after `t0`."""
+    after = [op for op in client.operations if op.start > t0]
+    if not after:
+        return Failures(why=f"no operation on {client.path} after the fault")
+    recovered_at, why = _first_window(after, client.path)
+    bad = [op for op in after if op.outcome != "ok"]
+    if recovered_at is None:
+        until = bad[-1].start if bad else t0
+    else:
+        until = recovered_at if bad and bad[0].start < recovered_at else t0
+    down_at_end = after[-1].outcome != "ok"
+    return Failures(
+        recovered=recovered_at is not None,
+        recovery_ms=milliseconds(until - t0),
+        recovered_at=recovered_at,
+        down_at_end=down_at_end,
+        why=why or (f"{client.path} was back but failed again until the end" if down_at_end else ""),
+        spans=after_t0(bad_series(client, after), t0),
+        failed=len(bad),
+        operations=len(after),
+    )
+
+
+def _first_window(after: list[Operation], path: str) -> tuple[int | None, str]:
+    """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
+    every = by_outcome(after)
+    for series, following in pairwise([*every, after[-1:]]):
+        if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
+            return min(op.end for op in series), ""
+    last = every[-1]
+    if last[0].outcome != "ok":
+        return None, f"{path} did not recover"
+    seconds = (last[-1].start - last[0].start) / 1e9
+    return None, f"the recording ends too soon after {path} was back ({seconds:.1f} s, {len(last)} successes)"
+
+
+def _series_of_prober(operations: Sequence[Operation]) -> list[Span]:
+    """Return the spans from each series' first start to the next success.
+
+    Queued operations end late, so that these times can overlap; overlapping ones count as one.
+    """
+    spans: list[Span] = []
+    next_success = None
+    for series in reversed(by_outcome(operations)):
+        if series[0].outcome == "ok":
+            next_success = min(*(op.end for op in series), next_success or series[0].end)
+            continue
+        end = next_success or max(op.end for op in series)
+        spans.append((series[0].start, max(end, series[0].start)))
+    return joined(spans)
+
+
+def _of_waiting(client: Client, t0: int) -> Failures:
+    """Return the failures of a client that waits for each answer. Its pauses prove neither service nor an outage.
+
+    Each kind of request is looked at alone. The client has recovered after 3 s without a bad operation.
+    """
+    after = [op for op in client.operations if op.end > t0]
+    if not after:
+        return Failures(why=f"no operation of {client.title} after the fault")
+    series = [(max(start, t0), end) for start, end in bad_series(client, after)]
+    spans = joined([(t0, t0), *series], SHORTEST_NS)
+    last_of_request = {op.request: op for op in after}
+    down = [name for name in client.by_request() if name in last_of_request and last_of_request[name].outcome != "ok"]
+    back = spans[0][1]
+    watched = max(op.end for op in after) - back
+    why = f"{described(client, down[0])} did not recover" if down else ""
+    if not why and watched < SHORTEST_NS:
+        why = f"the recording ends too soon after {client.title} was back ({watched / 1e9:.1f} s)"
+    return Failures(
+        recovered=watched >= SHORTEST_NS,
+        recovery_ms=milliseconds(back - t0),
+        recovered_at=back,
+        down_at_end=bool(down),
+        why=why,
+        spans=after_t0([(start, end) for start, end in spans if end > start], t0),
+        failed=sum(op.outcome != "ok" for op in after),
+        operations=len(after),
+    )
+
+
+def _series_of_waiting(operations: list[Operation], arrives: bool) -> list[Span]:
+    """Return the span of each series of bad operations, including a prompt retry after its last failure.
+
+    If people keep arriving, a later person's success ends the span, as for a prober, although earlier ones still wait.
+    """
+    spans: list[Span] = []
+    last_bad = None
+    for series in by_outcome(operations):
+        if series[0].outcome != "ok":
+            spans.append((series[0].start, max(op.end for op in series)))
+            last_bad = series[-1]
+        elif last_bad and arrives and (served := min(op.end for op in series)) < spans[-1][1]:
+            spans[-1] = (spans[-1][0], served)
+        elif last_bad and last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS:
+            spans[-1] = (spans[-1][0], max(spans[-1][1], series[0].end))
+    return spans
