@@ -2,12 +2,56 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
+from enum import StrEnum
 
 from chaosblink.recording.rule_results import RuleResult
 
 START, FAIL_OVER, VALUES = "Will it start?", "Will it fail over, and lose nothing?", "Do my values do anything?"
 """The three questions under which these rules are grouped."""
+
+
+class Edit(StrEnum):
+    """What the user has to do in a file."""
+
+    CHANGE = "change"
+    """Change a key that the values file has."""
+    ADD = "add"
+    """Add a key that it lacks."""
+    COPY = "copy"
+    """Add a key whose default is a whole configuration or list, of which only a part is wrong."""
+    SET = "set"
+    """Set a key in values that we have not seen."""
+    LOOK_UNDER = "look under"
+    """Find the value among those of a packed sub-chart, whose templates the user cannot edit."""
+    TEMPLATE = "template"
+    MANIFEST = "manifest"
+
+
+@dataclass(frozen=True, slots=True)
+class FixPlace:
+    """One place where a fix belongs."""
+
+    edit: Edit
+    file: str
+    line: int = 0
+    """0 if it is not known, or if the file lacks the key."""
+    key: str = ""
+    """The whole key in a values file, which begins with the names of the sub-charts that lead to it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Problem:
+    """One finding, with its own fix."""
+
+    why: str
+    fix: str
+    places: tuple[FixPlace, ...] = ()
+
+    @property
+    def where(self) -> list[str]:
+        return in_words(self.places)
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,3 +62,32 @@ class ChartResult(RuleResult):
     """The objects that the pods need, and that must come from outside the chart."""
     snippet: str = ""
     """Values in YAML that repair the findings, as far as their charts are known."""
+    problems: tuple[Problem, ...] = ()
+    """One for each of the `findings`."""
+
+    @property
+    def warning(self) -> str:
+        """A broken rule in plain sentences, for the report of a run."""
+        return f"The chart breaks the rule {self.rule}: {self.why}. Fix: {self.with_places(self.fix)}.".replace("`", "")
+
+    def with_places(self, fix: str) -> str:
+        """Return a fix for this rule, followed by where it belongs in the chart."""
+        where = in_words(place for problem in self.problems for place in problem.places)
+        return f"{fix}. Where: {'; '.join(where)}" if where else fix
+
+    def line(self) -> str:
+        return self.with_places(RuleResult.line(self))
+
+
+def in_words(places: Iterable[FixPlace]) -> list[str]:
+    """Return a phrase for each place. The keys that one file lacks share a phrase."""
+    keys: dict[tuple[Edit, str], list[str]] = {}
+    for place in dict.fromkeys(places):
+        file = f"{place.file}:{place.line}" if place.line else place.file
+        keys.setdefault((place.edit, file), []).append(f"`{place.key}`")
+    without_key = {Edit.TEMPLATE: "the template", Edit.MANIFEST: "the object at"}
+    verbs = {Edit.COPY: "copy and edit the chart's default for"}
+    return [
+        f"{without_key[edit]} {file}" if edit in without_key else f"{file}: {verbs.get(edit, edit)} {', '.join(names)}"
+        for (edit, file), names in keys.items()
+    ]

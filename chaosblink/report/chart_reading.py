@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import click
 
-from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult
+from chaosblink.recording.chart_results import FAIL_OVER, START, VALUES, ChartResult, Problem
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report.readiness import COLOURS, Readiness, printable, wrapped
 from chaosblink.report.wording import counted
@@ -16,7 +17,7 @@ from chaosblink.system.terminal import is_verbose
 CLEAN = "CLEAN"
 _ANSWERS = {
     START: "It will not start.",
-    FAIL_OVER: "A failure can stop it, or lose data.",
+    FAIL_OVER: "One failure can cause an outage or lose data.",
     VALUES: "Some values do nothing.",
 }
 _MOST_SHOWN = 30
@@ -29,6 +30,27 @@ class ChartReading(Readiness):
 
     proof: str = ""
     """The experiments that kill its leaders."""
+    name: str = ""
+    """The chart's name and version; for manifests, those of the charts that they come from, if they show any."""
+    values_from: tuple[str, ...] = ()
+    """The user's values files, and `--set` if that was used."""
+    is_rendered: bool = False
+    """Whether the user has given manifests instead of a chart."""
+
+    @property
+    def heading(self) -> str:
+        if self.is_rendered:
+            return f"Manifests of {self.name}" if self.name else "Manifests"
+        return f"Chart {self.name or self.source}"
+
+    @property
+    def origin(self) -> str:
+        """Where it was read from, and with which values."""
+        source = "the current folder" if self.source == "." else self.source
+        if self.is_rendered:
+            return f"from {source}"
+        values = f"values from {', '.join(self.values_from)}" if self.values_from else "its default values"
+        return f"from {source}, with {values}"
 
     @property
     def status(self) -> str:
@@ -63,7 +85,8 @@ class ChartReading(Readiness):
     def text(self) -> str:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
         read = f"{counted(len(self.servers), 'group')} of servers read in {self.seconds:.1f} s; nothing was installed"
-        parts = [f"{wrapped(self.answer)}\n{verdict}   {self.counts}\n{read}"]
+        subject = wrapped(f"{self.heading} {self.origin}")
+        parts = [f"{subject}\n{wrapped(self.answer)}\n{verdict}   {self.counts}\n{read}"]
         for question in _ANSWERS:
             if broken := [each for each in self._with(FAIL) if each.question == question]:
                 parts += [click.style(question, bold=True), *map(self._finding, broken)]
@@ -73,7 +96,7 @@ class ChartReading(Readiness):
         return "\n\n".join(filter(None, parts))
 
     def stored(self) -> dict[str, object]:
-        return super().stored() | {"expected": self.expected}
+        return super().stored() | {"chart": self.name, "expected": self.expected}
 
     def _unshown(self) -> dict[str, str]:
         if not self.servers:
@@ -83,16 +106,40 @@ class ChartReading(Readiness):
         return {}
 
     def _finding(self, result: RuleResult) -> str:
-        shown = result.findings if is_verbose() else result.findings[:_MOST_SHOWN]
-        lines = (
-            [f"✗ {result.rule}:", *(f"  - {one}" for one in shown)] if shown[1:] else [f"✗ {result.rule}: {shown[0]}"]
-        )
-        if more := len(result.findings) - len(shown):
-            lines.append(f"  - and {more} more, which the report and --verbose show")
-        lines = [*map(wrapped, [*lines, f"  Effect: {result.effect}", f"  Fix: {result.fix}"])]
-        if isinstance(result, ChartResult) and result.snippet:
+        assert isinstance(result, ChartResult)
+        first, *others = result.problems
+        effect = f"  Effect: {result.effect}"
+        if others:
+            lines = [f"✗ {result.rule}:", *_listed(result.problems), effect]
+            lines += [f"  Fix: {first.fix}"] if first.fix == result.fix else []
+        else:
+            lines = [f"✗ {result.rule}: {first.why}", effect, f"  Fix: {first.fix}", *_where(first, "  ")]
+        lines = [wrapped(line, _hanging_indent(line)) for line in lines]
+        if result.snippet:
             lines += ["  Values:", *(textwrap.indent(printable(row), "    ") for row in result.snippet.splitlines())]
         return "\n".join([*lines, *([f"  {self._proof(result)}"] if result.experiment else [])])
 
     def _proof(self, result: RuleResult) -> str:
         return super()._proof(result) if result.experiment else ""
+
+
+def _listed(problems: Sequence[Problem]) -> Iterator[str]:
+    """Yield the lines for several findings of one rule. Each has its own fix only if the fixes differ."""
+    shown = problems if is_verbose() else problems[:_MOST_SHOWN]
+    fixes_differ = len({problem.fix for problem in problems}) > 1
+    for problem in shown:
+        yield f"  - {problem.why}"
+        if fixes_differ:
+            yield f"    Fix: {problem.fix}"
+        yield from _where(problem, "    ")
+    if more := len(problems) - len(shown):
+        yield f"  - and {more} more, which the report and --verbose show"
+
+
+def _hanging_indent(line: str) -> int:
+    """Return how far to indent the rest of a long line, so that it does not look like another place."""
+    return max(4, len(line) - len(line.lstrip().removeprefix("Where: ")) + 2)
+
+
+def _where(problem: Problem, indent: str) -> list[str]:
+    return [f"{indent}{'       ' if index else 'Where: '}{place}" for index, place in enumerate(problem.where)]

@@ -50,7 +50,11 @@ class Clusters:
 
     @property
     def worst(self) -> Readiness:
-        return min(self.every, key=lambda each: list(VERDICTS).index(each.status))
+        return self.worst_first[0]
+
+    @property
+    def worst_first(self) -> list[Readiness]:
+        return sorted(self.every, key=lambda each: list(VERDICTS).index(each.status))
 
     @property
     def exit_code(self) -> int:

@@ -12,7 +12,7 @@ import shutil
 import textwrap
 import xml.etree.ElementTree as ElementTree
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 import click
@@ -20,6 +20,7 @@ import msgspec
 
 from chaosblink import __version__
 from chaosblink.judgement.forecast import WORKS, Forecast, forecasts
+from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult, to_json
 from chaosblink.report.junit import xml_text
 from chaosblink.report.wording import counted
@@ -107,6 +108,16 @@ class Readiness:
     def assuming(self, what: str) -> Readiness:
         """Return it with one more condition for each successor that it names."""
         results = [replace(one, assumed=(*one.assumed, what)) if one.successors else one for one in self.results]
+        return replace(self, results=results)
+
+    def with_places(self, in_chart: Mapping[str, ChartResult]) -> Readiness:
+        """Return it with the place of each fix, for the rules that these servers' chart breaks too."""
+        results = [
+            replace(one, fix=in_chart[one.rule].with_places(one.fix))
+            if one.status == FAIL and one.rule in in_chart
+            else one
+            for one in self.results
+        ]
         return replace(self, results=results)
 
     def text(self) -> str:
@@ -198,9 +209,9 @@ def printable(text: str) -> str:
     return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]", "?", text)
 
 
-def wrapped(line: str) -> str:
-    """Wrap a line outside its commands."""
+def wrapped(line: str, indent: int = 4) -> str:
+    """Wrap a line outside its commands, and indent the further lines."""
     tied = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), printable(line))
     width = max(40, shutil.get_terminal_size().columns)
-    filled = textwrap.fill(tied, width, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
+    filled = textwrap.fill(tied, width, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False)
     return filled.replace("\0", " ")

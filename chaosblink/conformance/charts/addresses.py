@@ -54,6 +54,11 @@ class Address:
     def __str__(self) -> str:
         return ".".join(filter(None, (self.pod, self.service, self.namespace)))
 
+    @property
+    def setting(self) -> str:
+        """A pattern for its host or its key, as a template or a value would spell them."""
+        return rf"(?:(?<![\w./-])|(?<=//))({re.escape(self.pod or self.service)}|{re.escape(self.key)})(?![\w/-])"
+
     def found_in(self, release: Release) -> Object | None:
         """Return the Service that it names, if the release has that."""
         return release.find("Service", self.namespace, self.service)

@@ -25,11 +25,14 @@ class ChartFiles:
 
     files: dict[str, bytes]
     """The contents by their paths within the chart."""
+    folder: str = ""
+    """Its path within the outermost chart, such as `charts/cache/` or `charts/cache-1.0.0.tgz/`."""
+    is_packed: bool = False
 
     @classmethod
     def read(cls, path: Path) -> ChartFiles:
         if not path.is_dir():
-            return cls(_unpacked(path.read_bytes()))
+            return cls(_unpacked(path.read_bytes()), is_packed=True)
         paths = (
             [file for file in path.iterdir() if file.is_file()] + _below(path / "templates") + _below(path / "charts")
         )
@@ -42,6 +45,12 @@ class ChartFiles:
     def data(self, name: str) -> dict[str, Any]:
         """Return the mapping in a YAML file; an empty one if the chart lacks the file."""
         return next((mapping_at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
+
+    @property
+    def title(self) -> str:
+        """Its name and its version."""
+        described = self.data("Chart.yaml")
+        return f"{text_at(described, 'name')} {text_at(described, 'version')}".strip()
 
     @property
     def templates(self) -> str:
@@ -63,7 +72,11 @@ class ChartFiles:
         for name, content in self.files.items():
             if match := re.fullmatch("charts/([^/]+)(?:/(.+))?", name):
                 folders.setdefault(match[1], {}).update({match[2]: content} if match[2] else _unpacked(content))
-        charts = {text_at(chart.data("Chart.yaml"), "name"): chart for chart in map(ChartFiles, folders.values())}
+        below = [
+            ChartFiles(files, f"{self.folder}charts/{name}/", self.is_packed or name.endswith(".tgz"))
+            for name, files in folders.items()
+        ]
+        charts = {text_at(chart.data("Chart.yaml"), "name"): chart for chart in below}
         aliases = {text_at(one, "alias"): text_at(one, "name") for one in self.dependencies if text_at(one, "alias")}
         return charts | {alias: charts[name] for alias, name in aliases.items() if name in charts}
 

@@ -104,6 +104,7 @@ def _is_a_store(container: Container, images: str) -> bool:
     "The servers of a store ask for different nodes",
     effect="one lost node can take all of them",
     fix="add a pod anti-affinity or a topology spread constraint whose `labelSelector` selects these pods",
+    settings=("affinity:", "topologySpreadConstraints:"),
 )
 def placement(release: ChartRelease) -> ChartFindings:
     for workload in _replicated_workloads(release):
@@ -112,7 +113,10 @@ def placement(release: ChartRelease) -> ChartFindings:
         yield HOLDS
         if text_at(workload.spec, "nodeName") or _NODE in mapping_at(workload.spec, "nodeSelector"):
             yield Violation(
-                f"{workload} puts all {workload.replicas} pods on one node", "select several nodes", about=workload
+                f"{workload} puts all {workload.replicas} pods on one node",
+                "select several nodes",
+                about=workload,
+                settings=(r"nodeName:|nodeSelector:|kubernetes\.io/hostname:",),
             )
         elif not is_spread(workload):
             why = f"nothing keeps the {workload.replicas} pods of {workload} apart"
@@ -165,7 +169,9 @@ def budgets(release: ChartRelease) -> ChartFindings:
         spare = (workload.replicas - 1) // 2 if votes else covered - 1
         if (evicted := _may_evict(selecting[0], covered)) > spare:
             why = f"the {selecting[0]} lets {evicted} of the {workload.replicas} pods of {workload} go at once"
-            yield Violation(why, "allow only one unavailable pod", values, workload)
+            yield Violation(
+                why, "allow only one unavailable pod", values, workload, settings=("maxUnavailable:|minAvailable:",)
+            )
 
 
 def _may_evict(budget: Object, pods: int) -> int:
@@ -295,7 +301,11 @@ def misdirected(release: ChartRelease, kind: str, fix: str) -> Iterator[tuple[Wo
                 where = _not_the_leader(release, address, servers[0])
                 yield (
                     workload,
-                    Violation(f"{workload} connects to {address} ({address.key}), {where}", fix) if where else HOLDS,
+                    Violation(
+                        f"{workload} connects to {address} ({address.key}), {where}", fix, settings=(address.setting,)
+                    )
+                    if where
+                    else HOLDS,
                 )
 
 

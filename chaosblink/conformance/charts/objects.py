@@ -107,6 +107,9 @@ class Object:
     """The template that Helm made it from, such as `shop/charts/cache/templates/service.yaml`."""
     default_namespace: str = "default"
     """Where it is installed if it names no namespace."""
+    file: str = ""
+    line: int = 0
+    """Where its document begins in the manifests."""
 
     def __post_init__(self) -> None:
         self.kind, self.name = text_at(self.data, "kind"), text_at(self.data, "metadata", "name")
@@ -133,6 +136,11 @@ class Object:
         return self.source.partition("/")[0]
 
 
+def sub_chart_keys(source: str) -> tuple[str, ...]:
+    """Return the key of the values for a template's chart: `("cache",)` for `shop/charts/cache/templates/a.yaml`."""
+    return tuple(source.partition("/templates/")[0].split("/")[2::2])
+
+
 def parse(content: str, name: str) -> list[Object]:
     """Return the objects in a text; PlatformError if it is no valid YAML or too large."""
     _check_size(len(content), name)
@@ -144,9 +152,10 @@ def parse(content: str, name: str) -> list[Object]:
     objects: list[Object] = []
     for node, data in kubernetes_documents(content, name):
         before = bisect_right(sources, node.start_mark.line, key=lambda mark: mark[0])
+        source = sources[before - 1][1] if before else ""
         for one in mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]:
             if text_at(one, "kind") and text_at(one, "apiVersion"):
-                objects.append(Object(one, sources[before - 1][1] if before else ""))
+                objects.append(Object(one, source, file=name, line=node.start_mark.line + 1))
     return objects
 
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 import datetime
 import re
 import shlex
+import tarfile
 import tempfile
+import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -18,17 +20,21 @@ from pathlib import Path
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import failover_rules, objects, start_rules, values
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.fix_places import FixLocator
 from chaosblink.conformance.charts.renderer import Chart, Renderer, RenderError
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
     ChartRelease,
     ChartRule,
+    Locate,
     Violation,
     chart_rule,
     leader_kill_of,
     product_modules,
 )
+from chaosblink.conformance.charts.value_places import SET_OPTION, ValuePlaces
 from chaosblink.conformance.live import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
@@ -45,7 +51,7 @@ from chaosblink.system.yaml_files import read_yaml
     START,
     "The chart renders with these values",
     effect="Helm installs nothing, and no other rule can be applied",
-    fix="correct that template or value, and ask again, because Helm stops at the first error",
+    fix="correct the template or the value, and run this again: Helm stops at the first error",
 )
 def _renders(outcome: Renderer | RenderError) -> ChartFindings:
     """Report whether the chart renders. Unlike the other rules, this one gets no release, since there may be none."""
@@ -82,20 +88,23 @@ def opened(
     empty = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
+        empty = replace(empty, name=_name_of(renderer), values_from=_values_from(chart))
         try:
             rendered = objects.parse(renderer.render(), f"the render of {empty.source}")
         except RenderError as error:
-            yield _completed(empty, [_renders.apply(error, {})]), renderer, None
+            locate = FixLocator(ChartRelease([]), renderer).of_render_error
+            yield _completed(empty, [_renders.apply(error, {}, locate)]), renderer, None
             return
         if not rendered:
             raise PlatformError(f"{empty.source} renders no object; check its values")
         release = _release_of(rendered, chart.namespace)
-        results = _judged(release, off)
+        locator = FixLocator(release, renderer)
+        results = _judged(release, off, locator.places)
         if beside:
-            together = _judged(_release_of([*rendered, *beside], chart.namespace), off)
+            together = _judged(_release_of([*rendered, *beside], chart.namespace), off, locator.places)
             results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
         if with_values:
-            results += _about_values(renderer, release, off)
+            results += _about_values(renderer, release, locator.values, off)
         yield _completed(empty, [_renders.apply(renderer, {}), *results], release), renderer, release
 
 
@@ -108,7 +117,32 @@ def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | No
     """Judge the manifests in a file, a folder, or with `-` the standard input."""
     empty = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
     release = _release_of(objects.read(source), namespace)
-    return _completed(empty, _judged(release, off or {}), release)
+    empty = replace(empty, name=", ".join(_charts_behind(release)), is_rendered=True)
+    return _completed(empty, _judged(release, off or {}, FixLocator(release).places), release)
+
+
+def _name_of(renderer: Renderer) -> str:
+    """Return a chart's name and version; nothing if it is so damaged that Helm will refuse it."""
+    try:
+        return ChartFiles.read(renderer.path).title
+    except (OSError, EOFError, tarfile.TarError, zlib.error, PlatformError):
+        return ""
+
+
+def _values_from(chart: Chart) -> tuple[str, ...]:
+    files = [objects.STANDARD_INPUT if file == "-" else file for file in chart.files]
+    return (*files, SET_OPTION) if chart.settings or chart.strings else tuple(files)
+
+
+def _charts_behind(release: ChartRelease) -> list[str]:
+    """Return the outermost charts that manifests come from, with their versions if a label has them."""
+    versions: dict[str, str] = {}
+    for resource in (one for one in release.objects if one.source):
+        label = objects.text_at(resource.data, "metadata", "labels", "helm.sh/chart")
+        is_its_own = resource.chart == resource.release and label.startswith(f"{resource.release}-")
+        version = label.removeprefix(f"{resource.release}-") if is_its_own else ""
+        versions[resource.release] = versions.get(resource.release) or version
+    return [f"{name} {version}".strip() for name, version in versions.items()]
 
 
 def rules_off(file: Path) -> dict[str, str]:
@@ -125,11 +159,13 @@ def rules_off(file: Path) -> dict[str, str]:
     return off
 
 
-def _about_values(renderer: Renderer, release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
+def _about_values(
+    renderer: Renderer, release: ChartRelease, places: ValuePlaces | None, off: Mapping[str, str]
+) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
     if reason := off.get(values.unread.name):
         off = {values.unread_addresses.name: reason, **off}
-    subject = None if reason else values.Values(renderer, release)
+    subject = None if reason else values.Values(renderer, release, places or ValuePlaces(renderer))
     return [rule.apply(subject, off) for rule in (values.unread, values.unread_addresses)]
 
 
@@ -144,9 +180,9 @@ def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
     return release
 
 
-def _judged(release: ChartRelease, off: Mapping[str, str]) -> list[ChartResult | None]:
+def _judged(release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None) -> list[ChartResult | None]:
     """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    return [rule.apply(release, off) for rule in every_rule()[1:] if rule.question != VALUES]
+    return [rule.apply(release, off, locate) for rule in every_rule()[1:] if rule.question != VALUES]
 
 
 def _options(chart: Chart) -> str:

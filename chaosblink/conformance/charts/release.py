@@ -24,6 +24,7 @@ from chaosblink.conformance.charts.objects import (
     mappings_at,
     matches,
     nested,
+    sub_chart_keys,
     text_at,
     texts_at,
 )
@@ -205,7 +206,7 @@ class Workload:
 
     def values(self, values: dict[str, Any]) -> dict[str, Any]:
         """Nest values for its own chart under the keys of the sub-charts that lead to it."""
-        return dict(nested(tuple(self.object.chart.split("/")[2::2]), values))
+        return dict(nested(sub_chart_keys(self.object.source), values))
 
     def references(self) -> Iterator[Reference]:
         """Yield the objects without which its pods do not start."""

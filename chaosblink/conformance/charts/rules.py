@@ -9,6 +9,7 @@ A product registers a module under the entry point `chaosblink.chart_rules`. Tha
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cache, cached_property
@@ -22,11 +23,13 @@ from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.objects import Object, flattened, merged
 from chaosblink.conformance.charts.release import Container, Release, Workload
-from chaosblink.recording.chart_results import ChartResult
+from chaosblink.recording.chart_results import ChartResult, FixPlace, Problem
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
 from chaosblink.system import plugins
 
 Values = dict[str, Any]
+REPLICAS = r"(?<![\w-])(replicas|replicaCount|instances):"
+"""The setting for the number of pods."""
 
 
 class Violation(NamedTuple):
@@ -38,6 +41,16 @@ class Violation(NamedTuple):
     """Values for the outermost chart that repair it."""
     about: Workload | None = None
     """For a rule without its own experiment: the servers whose leader a proof of the problem would kill."""
+    at: Object | None = None
+    """The object to correct, unless that is the first one that `why` names."""
+    settings: tuple[str, ...] = ()
+    """A pattern for each setting to correct, as a template or a value would spell it; by default the rule's."""
+    usual_key: str = ""
+    """The key under which a well-known chart has the setting; by default the rule's."""
+
+
+Locate = Callable[[Violation], tuple[FixPlace, ...]]
+"""Returns where the fix for a violation belongs."""
 
 
 class Undecided(NamedTuple):
@@ -82,7 +95,7 @@ class ChartRelease(Release):
         self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
         self.words = {kind: pattern for support in self.products for kind, pattern in support.words.items()}
         made = [
-            Object(data, resource.source)
+            Object(data, resource.source, file=resource.file, line=resource.line)
             for resource in objects
             for product in self.products
             for data in product.operated(resource)
@@ -115,8 +128,10 @@ class ChartRule:
     fix: str
     experiment: str
     check: Callable[[Any], ChartFindings]
+    settings: tuple[str, ...] = ()
+    usual_key: str = ""
 
-    def apply(self, subject: Any, off: Mapping[str, str]) -> ChartResult | None:
+    def apply(self, subject: Any, off: Mapping[str, str], locate: Locate | None = None) -> ChartResult | None:
         """Return its result, or None if it has nothing to look at."""
         head = self.name, self.name.partition("-")[0], self.question, self.title
         if self.name in off:
@@ -143,15 +158,35 @@ class ChartRule:
             unexamined=_distinct(one.what for one in yielded if isinstance(one, Unexamined)),
             expected=_distinct(one.what for one in yielded if isinstance(one, Expected)),
             snippet=_snippet(values) if values else "",
+            problems=tuple(dict.fromkeys(self._problem(violation, locate) for violation in violations)),
         )
         return result if yielded else None
 
+    def _problem(self, violation: Violation, locate: Locate | None) -> Problem:
+        """Return a violation with its places. The rule's own settings go only with the rule's own fix."""
+        if not violation.fix and not violation.settings:
+            violation = violation._replace(settings=self.settings, usual_key=violation.usual_key or self.usual_key)
+        return Problem(violation.why, violation.fix or self.fix, locate(violation) if locate else ())
+
 
 def chart_rule(
-    name: str, question: str, title: str, *, effect: str, fix: str, experiment: str = ""
+    name: str,
+    question: str,
+    title: str,
+    *,
+    effect: str,
+    fix: str,
+    experiment: str = "",
+    settings: tuple[str, ...] = (),
+    usual_key: str = "",
 ) -> Callable[[Callable[[Any], ChartFindings]], ChartRule]:
-    """Turn a function that yields what is wrong into a rule."""
-    return lambda check: ChartRule(name, question, title, effect, fix, experiment, check)
+    """Turn a function that yields what is wrong into a rule. `Violation` explains `settings` and `usual_key`."""
+    return lambda check: ChartRule(name, question, title, effect, fix, experiment, check, settings, usual_key)
+
+
+def whole_name(name: str) -> str:
+    """Return a pattern for a name that is no part of a longer one."""
+    return rf"(?<![\w.-]){re.escape(name)}(?![\w-])"
 
 
 def leader_kill_of(workload: Workload) -> str:
@@ -183,7 +218,7 @@ def _distinct(lines: Iterable[str]) -> tuple[str, ...]:
 def _snippet(values: Values) -> str:
     """Return values as YAML, with a warning for each text or list, which Helm replaces and does not merge."""
     whole = [".".join(key) for key, value in flattened(values) if isinstance(value, list) or "\n" in str(value)]
-    notes = "".join(f"# This replaces any {key} of your own: merge the two.\n" for key in whole)
+    notes = "".join(f"# If you already set {key}, merge the two: Helm keeps only one.\n" for key in whole)
     return notes + yaml.dump(values, Dumper=_Dumper, sort_keys=False, width=200)
 
 

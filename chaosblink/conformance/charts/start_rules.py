@@ -16,6 +16,7 @@ from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET, Referen
 from chaosblink.conformance.charts.release import Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    REPLICAS,
     ChartFindings,
     ChartRelease,
     Expected,
@@ -24,6 +25,7 @@ from chaosblink.conformance.charts.rules import (
     leader_kill_of,
     names_of,
     pod_count,
+    whole_name,
 )
 from chaosblink.recording.chart_results import START
 
@@ -38,6 +40,7 @@ _PRE_INSTALL = "pre-install"
     "Every workload gets its pods, and every server a disk of its own",
     effect="these pods never run",
     fix="give the pods' template the labels of the selector",
+    settings=("matchLabels:",),
 )
 def workloads(release: ChartRelease) -> ChartFindings:
     for workload in release.workloads:
@@ -46,11 +49,15 @@ def workloads(release: ChartRelease) -> ChartFindings:
     for kind in dict.fromkeys(container.kind for container in release.servers):
         for servers in release.sets(kind):
             if not pod_count(servers):
-                yield Violation(f"{names_of(servers)} has zero replicas", "raise the number of replicas")
+                yield Violation(
+                    f"{names_of(servers)} has zero replicas", "raise the number of replicas", settings=(REPLICAS,)
+                )
     for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
         if leader_kill_of(workload) and (claim := _shared_claim(workload)):
             why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
-            yield Violation(why, "give each server its own claim, with `volumeClaimTemplates`")
+            yield Violation(
+                why, "give each server its own claim, with `volumeClaimTemplates`", settings=("claimName:",)
+            )
 
 
 def _shared_claim(workload: Workload) -> str:
@@ -84,7 +91,9 @@ def volumes(release: ChartRelease) -> ChartFindings:
         ]
         for name in mounted:
             if name not in workload.volumes:
-                yield Violation(f"{workload} mounts the volume {name}, which it does not define")
+                yield Violation(
+                    f"{workload} mounts the volume {name}, which it does not define", settings=(whole_name(name),)
+                )
 
 
 @chart_rule(
@@ -103,7 +112,11 @@ def references(release: ChartRelease) -> ChartFindings:
         yield HOLDS
         if holder := release.find(kind, workload.namespace, name):
             if key and (content := content_of(holder)) and key not in content:
-                yield Violation(f"{workload} needs the key {key}, which the {holder} lacks", "correct the key's name")
+                yield Violation(
+                    f"{workload} needs the key {key}, which the {holder} lacks",
+                    "correct the key's name",
+                    settings=(whole_name(key),),
+                )
             continue
         unused = [resource for resource in release.every(kind) if (kind, resource.namespace, resource.name) not in used]
         yield _absent(release, workload, Reference(kind, name), unused)
@@ -119,15 +132,17 @@ def _absent(release: ChartRelease, workload: Workload, needed: Reference, unused
     for other in unused:
         if other.name == name and not any(map(_COPIED.search, other.annotations)):
             why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
-            return Violation(why, "make the object in the pods' namespace")
+            return Violation(why, "make the object in the pods' namespace", at=other, settings=("namespace:",))
     near = [resource.name for resource in unused if resource.namespace == workload.namespace]
     alike = [one for one in near if one.endswith(f"-{name}")]
     if alike := alike or (get_close_matches(name, near, 1, 0.9) if kind == CONFIG_MAP else []):
-        return Violation(f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}")
+        return Violation(
+            f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}", settings=(whole_name(name),)
+        )
     if kind == CONFIG_MAP and re.fullmatch(
         rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name
     ):
-        return Violation(f"{workload} needs the {kind} {name}, which is not rendered")
+        return Violation(f"{workload} needs the {kind} {name}, which is not rendered", settings=(whole_name(name),))
     return expected
 
 
@@ -163,19 +178,30 @@ def _unreachable(release: ChartRelease, workload: Workload, address: Address) ->
     """Return a violation if an address leads to no Service, to no pod, or to a port that its Service lacks."""
     connects = f"{workload} connects to {address} ({address.key})"
     if meant := intended_service(release, address):
-        return Violation(f"{connects}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")
+        return Violation(
+            f"{connects}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}",
+            settings=(address.setting,),
+        )
     if not (service := address.found_in(release)):
         return HOLDS
     if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
         return (
             HOLDS
             if release.custom
-            else Violation(f"{connects}, which selects no pod", "correct the Service's selector")
+            else Violation(
+                f"{connects}, which selects no pod",
+                "correct the Service's selector",
+                at=service,
+                settings=("selector:",),
+            )
         )
     ports = [int_at(one, "port") for one in mappings_at(service.spec, "ports")]
     is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
     if address.port and ports and address.port not in ports and not is_only_a_name:
-        return Violation(f"{connects} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
+        return Violation(
+            f"{connects} on port {address.port}, but that Service has only {', '.join(map(str, ports))}",
+            settings=(address.setting,),
+        )
     return HOLDS
 
 
@@ -200,6 +226,7 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     "No hook needs something that Helm installs after it",
     effect="the installation fails, because Helm waits for the hook first",
     fix="make it an ordinary Job, or install what it needs as an earlier release",
+    settings=(r"helm\.sh/hook(?!-)",),
 )
 def hooks(release: ChartRelease) -> ChartFindings:
     for workload in (

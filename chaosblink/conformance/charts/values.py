@@ -15,23 +15,19 @@ import re
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import pairwise
-from pathlib import Path
 from typing import Any, NamedTuple
-
-import yaml
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
-from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at, mappings_at, merged, text_at
 from chaosblink.conformance.charts.probing import MOST_RENDERS, Key, Prober, changed, split
 from chaosblink.conformance.charts.renderer import Renderer
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.similar_keys import likeness, up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
+from chaosblink.conformance.charts.value_places import ValuePlaces
 from chaosblink.recording.chart_results import VALUES
 from chaosblink.system.redaction import NAMED
-from chaosblink.system.yaml_files import kubernetes_documents
 
 _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"
@@ -39,14 +35,6 @@ _AMOUNT = re.compile(
 """The only `key=value` pairs that a finding shows: switches, sizes and counts, which are no secrets."""
 _TRIED = 3
 """How many similar keys are tried for an effect."""
-
-
-class Place(NamedTuple):
-    """Where a value is set."""
-
-    file: str
-    line: int
-    """-1 for `--set`, and 0 for a YAML anchor, whose value may have its effect under another key."""
 
 
 class NoEffect(NamedTuple):
@@ -61,16 +49,15 @@ class NoEffect(NamedTuple):
 class Values:
     """The values of one chart: the user's, and those that the chart gives its sub-charts."""
 
-    def __init__(self, renderer: Renderer, release: ChartRelease) -> None:
+    def __init__(self, renderer: Renderer, release: ChartRelease, places: ValuePlaces) -> None:
         self.release, self._renderer = release, renderer
-        self._chart, self._given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
-        self._inherited, self._own = self._chart.inherited(), self._chart.data("values.yaml")
-        self._own_places = _places(str(Path(renderer.chart.source, "values.yaml")), self._chart.text("values.yaml"))
+        self._chart, self._given, self._inherited, self._own = places.chart, places.given, places.inherited, places.own
+        self.places, self._own_places = places.by_key, places.in_chart
+        self.effective, self.effective_value = places.effective, places.value_of
         self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
         own = {key: value for key, value in self._own.items() if self._is_its_own(as_text(key))}
         self.defaults = dict(flattened(merged(self._inherited, own)))
         """The keys that the charts declare for themselves, with their defaults."""
-        self.effective = merged(merged(self._inherited, self._own), self._given)
 
     def _is_its_own(self, top: str) -> bool:
         """Return whether a key of values.yaml is a default for the chart's templates, which need not always use it."""
@@ -81,15 +68,6 @@ class Values:
         return Prober(self._renderer, self._given)
 
     @cached_property
-    def places(self) -> dict[Key, Place]:
-        """Where each key was set last."""
-        places = dict(self._own_places)
-        for name, content in self._renderer.texts.items():
-            places |= _places(name, content)
-        in_files = dict(flattened(self._renderer.given))
-        return places | {key: Place("--set", -1) for key, value in flattened(self._given) if in_files.get(key) != value}
-
-    @cached_property
     def written(self) -> dict[Key, Any]:
         """The values that ask for something: not empty, not a default, and not in a part that is turned off."""
         switches, given = self._chart.switches(), dict(flattened(self._given))
@@ -98,7 +76,7 @@ class Values:
             for key, value in flattened(merged(self._own, self._given))
             if value not in (None, "", [], {}) and value != self.defaults.get(key)
             if key in given or not self._is_its_own(key[0])
-            if key not in switches and key[0] != "tags" and self.places.get(key, Place("", 0)).line
+            if key not in switches and key[0] != "tags" and key in self.places and not self.places[key].is_anchor
             if not self._is_off(key, switches)
         }
 
@@ -146,10 +124,6 @@ class Values:
         now = self.effective_value(key)
         return changed(wanted if now in (None, "", [], {}) else now, 0)
 
-    def effective_value(self, key: Key) -> Any:
-        """Return the value that the chart gets for a key."""
-        return mapping_at(self.effective, *key[:-1]).get(key[-1])
-
     def _similar(self, key: Key, known: list[Key]) -> list[Key]:
         """Return the most similar keys. A mapping without defaults, such as `resources`, stands for all inside it."""
         scored = []
@@ -168,31 +142,9 @@ class Values:
 
     def layers(self, key: Key) -> Iterator[tuple[str, Any]]:
         """Yield the place and the value of a key, and those in the chart's own values if the user replaces them."""
-        yield self.place_of(key), self.written[key]
+        yield str(self.places[key]), self.written[key]
         if (own := mapping_at(self._own, *key[:-1]).get(key[-1])) and key in self._own_places:
-            yield ":".join(map(str, self._own_places[key])), own
-
-    def place_of(self, key: Key) -> str:
-        name, line = self.places[key]
-        return f"{name}:{line}" if line > 0 else name
-
-
-def _places(name: str, content: str) -> dict[Key, Place]:
-    """Return the place of each key in a values file."""
-    found: list[tuple[Key, int, int]] = []
-
-    def walk(node: yaml.Node, path: Key) -> None:
-        for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
-            found.append(((*path, str(key.value)), key.start_mark.line + 1, id(value)))
-            walk(value, (*path, str(key.value)))
-
-    roots = [root for root, _ in kubernetes_documents(content, name)]
-    for root in roots:
-        walk(root, ())
-    # An alias is the very node of its anchor, so an anchor is the first key of a node that has several.
-    first = {node: key for key, _, node in reversed(found)}
-    anchors = {first[node] for key, _, node in found if first[node] != key}
-    return {key: Place(name, 0 if key in anchors else line) for key, line, _ in found}
+            yield str(self._own_places[key]), own
 
 
 @chart_rule(
@@ -245,7 +197,7 @@ def _sentence(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
     inside = [".".join(key[len(old) :]) for key in keys if key != old]
     more = f", and {len(inside) - 6} more" if len(inside) > 6 else ""
     listed = f" ({', '.join(inside[:6])}{more})" if inside else ""
-    sentence = f"{values.place_of(keys[0])}: {'.'.join(old)}{listed} has no effect"
+    sentence = f"{values.places[keys[0]]}: {'.'.join(old)}{listed} has no effect"
     if not new:
         return sentence
     difference = next(_differences(values, old, new, keys), "")

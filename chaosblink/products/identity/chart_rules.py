@@ -16,6 +16,7 @@ from chaosblink.conformance.charts.objects import mapping_at
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    REPLICAS,
     ChartFindings,
     ChartRelease,
     ChartSupport,
@@ -70,7 +71,8 @@ CHART_SUPPORT = ChartSupport(repairs=_repairs)
     START,
     "ZITADEL knows its database",
     effect="ZITADEL looks for PostgreSQL in its own pod, and exits",
-    fix="set `Database.Postgres.Host`, with a user and a password, under `zitadel.configmapConfig`",
+    fix="set `Database.Postgres.Host`, with a user and a password, in ZITADEL's configuration",
+    usual_key="zitadel.configmapConfig.Database.Postgres.Host",
 )
 def database(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
@@ -99,11 +101,13 @@ def database(release: ChartRelease) -> ChartFindings:
     "ZITADEL's master key has 32 bytes",
     effect="ZITADEL exits at once",
     fix="give it a key of exactly 32 bytes",
+    usual_key="zitadel.masterkey",
 )
 def masterkey(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
         if (key := container.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
-            yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes")
+            at = container.workload.object if key.origin.startswith("the variable") else None
+            yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes", at=at)
 
 
 @chart_rule(
@@ -113,6 +117,7 @@ def masterkey(release: ChartRelease) -> ChartFindings:
     effect="nobody can log in for as long as that pod or node is down",
     fix="run at least two",
     experiment="identity-node-kill",
+    settings=(REPLICAS,),
 )
 def replicas(release: ChartRelease) -> ChartFindings:
     for container in release.of_kind("identity"):
@@ -122,4 +127,9 @@ def replicas(release: ChartRelease) -> ChartFindings:
             yield Violation(f"{container} has one pod", values=values)
         elif workload.replicas and _is_misplaced(workload):
             why = f"nothing keeps the {workload.replicas} pods of {container} apart"
-            yield Violation(why, "let its topology spread constraint select these pods", values)
+            yield Violation(
+                why,
+                "let its topology spread constraint select these pods",
+                values,
+                settings=("topologySpreadConstraints:",),
+            )

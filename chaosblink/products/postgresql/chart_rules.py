@@ -18,6 +18,7 @@ from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, te
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    REPLICAS,
     ChartFindings,
     ChartRelease,
     ChartSupport,
@@ -140,12 +141,17 @@ def _is_scripted(server: Container) -> bool:
     effect="the database is down for as long as that server is",
     fix="run three servers under a failover manager",
     experiment=KILL,
+    settings=(REPLICAS,),
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release, least=1):
         workload = server.workload
         if server.words[:1] == ["sleep"]:
-            yield Violation(f"{server} runs `sleep` instead of PostgreSQL", "turn off the diagnostic mode")
+            yield Violation(
+                f"{server} runs `sleep` instead of PostgreSQL",
+                "turn off the diagnostic mode",
+                usual_key="diagnosticMode.enabled",
+            )
         if pod_count(servers) == 1:
             yield Violation(f"{server} has one server", values=release.repair(workload, "three"))
             continue
@@ -154,10 +160,18 @@ def candidate(release: ChartRelease) -> ChartFindings:
         is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
         if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
             why = f"nothing keeps the pods of {server} apart"
-            yield Violation(why, "set `enablePodAntiAffinity: true`", release.repair(workload, "apart"))
+            yield Violation(
+                why,
+                "set `enablePodAntiAffinity: true`",
+                release.repair(workload, "apart"),
+                settings=("enablePodAntiAffinity",),
+            )
         if text_at(spec, "enablePDB") == "false" and not workload.selected_by("PodDisruptionBudget", "selector"):
             yield Violation(
-                f"{server} has no disruption budget", "set `enablePDB: true`", release.repair(workload, "budget")
+                f"{server} has no disruption budget",
+                "set `enablePDB: true`",
+                release.repair(workload, "budget"),
+                settings=("enablePDB",),
             )
 
 
@@ -173,7 +187,11 @@ def manager(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
         everything = "\n".join(container.everything for container in server.workload.containers)
         if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
-            yield Violation(f"repmgr's failover is manual in {server}", "set it to `automatic`")
+            yield Violation(
+                f"repmgr's failover is manual in {server}",
+                "set it to `automatic`",
+                settings=(r"(?i)failover(?=\s*[=:])",),
+            )
         elif server.workload.operated or _MANAGER.search(everything):
             yield HOLDS
         elif _is_scripted(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
@@ -189,6 +207,7 @@ def manager(release: ChartRelease) -> ChartFindings:
     effect="the standby cannot tell a dead primary from a partition, so both may lead",
     fix="run three servers, or add a witness",
     experiment=ISOLATE,
+    settings=(REPLICAS,),
 )
 def quorum(release: ChartRelease) -> ChartFindings:
     for servers in release.sets("postgresql"):
@@ -213,16 +232,21 @@ def _standbys_per_commit(server: Container) -> int:
     effect="a failover or a partition loses acknowledged writes",
     fix="make commits wait for one standby",
     experiment=ISOLATE,
+    settings=("synchronous_(mode|standby_names)(?!_)",),
 )
 def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
         workload, values = server.workload, release.repair(server.workload, "synchronous")
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
         if _is_off(server, "synchronous_commit"):
-            yield Violation(f"`synchronous_commit` of {server} waits for no standby", "set it to `on`")
+            yield Violation(
+                f"`synchronous_commit` of {server} waits for no standby",
+                "set it to `on`",
+                settings=("synchronous_commit",),
+            )
         elif _is_lenient(workload):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
-            yield Violation(why, "set it to `required`", values)
+            yield Violation(why, "set it to `required`", values, settings=("dataDurability",))
         elif _standbys_per_commit(server) or (is_bitnami_sync and not server.variable("REPMGR_PARTNER_NODES")):
             yield HOLDS
         elif is_bitnami_sync:
@@ -241,6 +265,7 @@ def synchronous(release: ChartRelease) -> ChartFindings:
     effect="after a failover, commits wait until the old primary is back",
     fix="add a server, or wait for fewer standbys",
     experiment=KILL,
+    settings=(REPLICAS,),
 )
 def spare_standby(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
@@ -260,6 +285,7 @@ def spare_standby(release: ChartRelease) -> ChartFindings:
     effect="after a partition two primaries take writes, and those of one are lost",
     fix="turn on the fencing of the old primary",
     experiment=ISOLATE,
+    settings=("REPMGR_FENCE_OLD_PRIMARY",),
 )
 def fencing(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
@@ -287,7 +313,9 @@ def persistence(release: ChartRelease) -> ChartFindings:
                 f"the data of {server} is on no volume claim", values=release.repair(workload, "persistence")
             )
         if _is_off(server, "fsync"):
-            yield Violation(f"`fsync` is off in {server}", "set it to `on`", release.repair(workload, "fsync"))
+            yield Violation(
+                f"`fsync` is off in {server}", "set it to `on`", release.repair(workload, "fsync"), settings=("fsync",)
+            )
 
 
 @chart_rule(
@@ -311,7 +339,7 @@ def service(release: ChartRelease) -> ChartFindings:
         if is_pooler and all(container.is_in_front for container in workload.containers) and not workload.is_job:
             why = f"{workload} has one pod, and all clients of that pooler depend on it"
             yield (
-                Violation(why, "run two poolers", release.repair(workload, "poolers"))
+                Violation(why, "run two poolers", release.repair(workload, "poolers"), settings=(REPLICAS,))
                 if workload.replicas == 1
                 else HOLDS
             )

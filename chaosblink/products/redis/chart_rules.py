@@ -16,6 +16,7 @@ from chaosblink.conformance.charts.failover_rules import electors_of, misdirecte
 from chaosblink.conformance.charts.release import Container, Value, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    REPLICAS,
     ChartFindings,
     ChartRelease,
     ChartSupport,
@@ -103,12 +104,16 @@ def _is_cluster(server: Container) -> bool:
 def _unreachable(server: Container) -> Violation | Undecided | None:
     """Return a violation if no other pod can reach a server or a Sentinel."""
     if server.words[:1] == ["sleep"]:
-        return Violation(f"{server} runs `sleep` instead of its server", "turn off the diagnostic mode")
+        return Violation(
+            f"{server} runs `sleep` instead of its server",
+            "turn off the diagnostic mode",
+            usual_key="diagnosticMode.enabled",
+        )
     binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
     is_tunnelled = any(re.search("tunnel|proxy|envoy", container.image) for container in server.workload.containers)
     if binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", one) for one in binds) and not is_tunnelled:
         return _undecided_if_hidden(server) or Violation(
-            f"{server} binds only the loopback address", "add the pod's address to `bind`"
+            f"{server} binds only the loopback address", "add the pod's address to `bind`", settings=(r"\bbind ",)
         )
     return HOLDS
 
@@ -127,6 +132,7 @@ def _watched(release: ChartRelease) -> Iterator[tuple[list[Container], list[Cont
     effect="Redis takes no writes for as long as its master is down",
     fix="run three servers with Sentinels; if it is only a cache, turn this rule off",
     experiment=KILL,
+    settings=(REPLICAS,),
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for servers in release.sets("redis"):
@@ -138,7 +144,11 @@ def candidate(release: ChartRelease) -> ChartFindings:
         elif pod_count(servers) and not electors_of(release, servers, "sentinel"):
             yield Violation(f"no Sentinel watches {names_of(servers)}", values=values)
         elif all(_setting(container, "(?:replica|slave)-priority") == "0" for container in servers):
-            yield Violation(f"every server of {names_of(servers)} has `replica-priority 0`", "raise the priority")
+            yield Violation(
+                f"every server of {names_of(servers)} has `replica-priority 0`",
+                "raise the priority",
+                settings=("(replica|slave)-priority",),
+            )
         else:
             yield HOLDS
     for servers, sentinels in _watched(release):
@@ -151,7 +161,10 @@ def candidate(release: ChartRelease) -> ChartFindings:
             if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinels[0].everything):
                 why = f"{server} disables or renames {name}, which the Sentinels need to promote a replica"
                 yield _undecided_if_hidden(sentinels[0]) or Violation(
-                    why, "keep that command, and deny it to clients with an ACL"
+                    why,
+                    "keep that command, and deny it to clients with an ACL",
+                    settings=("rename-command",),
+                    usual_key="replica.disableCommands",
                 )
 
 
@@ -167,14 +180,20 @@ def _quorum(sentinel: Container) -> int:
     "The Sentinels agree on a failover in time, without one of them",
     effect="no replica is promoted, or only after minutes",
     fix="run at least three Sentinels, with a majority as their quorum",
-    experiment=ISOLATE,  # a kill spares the Sentinel in the master's pod
+    experiment=ISOLATE,
+    settings=(REPLICAS, "sentinel monitor .*?6379"),  # a kill spares the Sentinel in the master's pod
 )
 def quorum(release: ChartRelease) -> ChartFindings:
     for servers, sentinels in _watched(release):
         waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
         if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
             why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
-            yield Violation(why, "lower `down-after-milliseconds`, for example to 5000")
+            yield Violation(
+                why,
+                "lower `down-after-milliseconds`, for example to 5000",
+                settings=("down-after-milliseconds",),
+                usual_key="sentinel.downAfterMilliseconds",
+            )
         count, agreed = pod_count(sentinels), _quorum(sentinels[0])
         if count - 1 >= (needed := max(agreed, count // 2 + 1)):
             yield (
@@ -202,6 +221,7 @@ def _password(container: Container, infix: str = "") -> Value | None:
     effect="nothing replicates, and nothing fails over",
     fix="take all of these passwords from one Secret",
     experiment=KILL,
+    settings=("(master|primary)auth",),
 )
 def masterauth(release: ChartRelease) -> ChartFindings:
     for servers in (one for one in release.sets("redis") if pod_count(one) > 1):
@@ -214,14 +234,18 @@ def masterauth(release: ChartRelease) -> ChartFindings:
             may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
             if written and could_lead and not may_send:
                 yield Violation(
-                    f"{server} has `requirepass`, but no `masterauth`", "set `masterauth` to the same password"
+                    f"{server} has `requirepass`, but no `masterauth`",
+                    "set `masterauth` to the same password",
+                    settings=("requirepass",),
                 )
             if written and sent not in (None, "", written) and not _setting(server, "masteruser") and is_literal:
                 yield Violation(f"`requirepass` and `masterauth` of {server} differ")
             for sentinel in sentinels if written else ():
                 if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
                     yield Violation(
-                        f"the Sentinels of {sentinel} have no `auth-pass`", "give them the master's password"
+                        f"the Sentinels of {sentinel} have no `auth-pass`",
+                        "give them the master's password",
+                        settings=("sentinel monitor",),
                     )
             others = {"its `masterauth`": _password(server, "_(MASTER|PRIMARY)")}
             if sentinels:
@@ -247,6 +271,8 @@ def _compared(server: Container, own: Value | None, others: dict[str, Value | No
     effect="a master that is cut off acknowledges writes until the partition ends, and all of them are lost",
     fix="set `min-replicas-to-write 1` and `min-replicas-max-lag 2`",
     experiment=ISOLATE,
+    settings=(_NEEDS_A_REPLICA,),
+    usual_key="replica.configuration",
 )
 def lone_master(release: ChartRelease) -> ChartFindings:
     for server in (container for servers, _ in _watched(release) for container in servers):
@@ -264,6 +290,7 @@ def lone_master(release: ChartRelease) -> ChartFindings:
     effect="after a failover, the new master refuses writes until the old one is back",
     fix="add a server, or lower `min-replicas-to-write`",
     experiment=KILL,
+    settings=(REPLICAS, _NEEDS_A_REPLICA),
 )
 def spare_replica(release: ChartRelease) -> ChartFindings:
     for servers, _ in _watched(release):
@@ -287,7 +314,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
             values = release.repair(server.workload, "volume")
             yield Violation(f"the data of {server} is on no volume claim", values=values)
         elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
-            yield Violation(f"{server} has neither `appendonly` nor `save`")
+            yield Violation(f"{server} has neither `appendonly` nor `save`", settings=("appendonly",))
         else:
             yield _undecided_if_hidden(server)
 

@@ -1,9 +1,9 @@
-"""The chart rules for Vault and OpenBao, with repairs for vault-helm and openbao-helm.
+"""The chart rules for Vault and OpenBao.
 
 They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
 a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
 as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
-values from `_repairs` that would fix a violation.
+values from `chart_repairs.py` that would fix a violation.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ from chaosblink.conformance.charts.objects import mapping_at, mappings_at, text_
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    REPLICAS,
     ChartFindings,
     ChartRelease,
     ChartSupport,
     Expected,
     Undecided,
-    Values,
     Violation,
     chart_rule,
+    whole_name,
 )
 from chaosblink.products.vault.chart_config import (
     blocks,
@@ -35,62 +36,24 @@ from chaosblink.products.vault.chart_config import (
     storage_of,
     vault_servers,
 )
+from chaosblink.products.vault.chart_repairs import HEALTH, repairs_for
 from chaosblink.recording.chart_results import FAIL_OVER, START
 
 KILL = "vault-leader-kill"
 """The experiment that would prove a violation on a real cluster."""
 _STORAGE = re.compile(r'(?m)(^|[{,])[ \t]*"?(storage|backend)"?[ \t]*[":={\w]')
 """Shows that a text is meant to be a server's configuration."""
+_CONFIG = r'\b(storage|backend) +"'
+"""The setting by which a template or a value shows that it holds the server's configuration."""
 _WITHOUT_HA = ("file", "inmem", "s3", "azure", "swift", "cassandra", "mssql", "couchdb")
 _OPT_IN_HA = ("postgresql", "mysql", "dynamodb", "gcs", "etcd", "spanner", "cockroachdb")
 _OWN_NODE = re.compile(r"(\w+://)?(HOST_IP|localhost|127\.0\.0\.1)\b|$")
 """The address of a Consul agent on the server's own node. That is also the default."""
 _LOOPBACK = re.compile(r"localhost:|127\.|\[::1\]|$")
 """The address of a listener that only its own pod reaches. That is also the default."""
-_HEALTH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
-"""A probe that succeeds for every server that runs."""
-_PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlock"}
-"""A configuration with only these keys is the chart's default, which a repair may replace as a whole."""
-
-
-def _repairs(workload: Workload) -> dict[str, Values]:
-    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if workload.comes_from("injector-deployment.yaml"):
-        return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
-    if not (workload.comes_from("server-statefulset.yaml") and workload.labels.get("component") == "server"):
-        return {}
-    repairs: dict[str, Values] = {
-        "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
-        "vault-config": {"server": {"livenessProbe": {"path": _HEALTH, "execCommand": []}}},
-        "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
-        "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
-    }
-    server = workload.containers[0]
-    storage, settings = storage_of(server)
-    keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
-    listeners = [one.keys() - {"address", "cluster_address"} for _, one in blocks(server, "listener")]
-    is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
-    if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
-        raft = {"enabled": True, "config": _raft_config(workload, "openbao" if server.name == "openbao" else "vault")}
-        repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, workload.replicas), "raft": raft}}}
-    elif storage == "raft":
-        repairs["three"] = {"server": {"ha": {"replicas": 3}}}
-    return repairs
-
-
-def _raft_config(workload: Workload, home: str) -> str:
-    """Return the chart's default for Raft, with every server as a way to join."""
-    peers = [
-        f"{workload.name}-{n}.{text_at(workload.object.spec, 'serviceName')}" for n in range(max(3, workload.replicas))
-    ]
-    joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
-    listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
-    storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
-    return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'
-
 
 CHART_SUPPORT = ChartSupport(
-    {"vault": "(?i)vault|bao_"}, _repairs, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",)
+    {"vault": "(?i)vault|bao_"}, repairs_for, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",)
 )
 
 
@@ -100,6 +63,7 @@ CHART_SUPPORT = ChartSupport(
     "Vault's storage exists",
     effect="Vault never starts",
     fix="use Raft, with a volume claim and `retry_join`; if another release runs that Consul, turn this rule off",
+    settings=(_CONFIG,),
 )
 def storage(release: ChartRelease) -> ChartFindings:
     has_consul = any("consul" in container.image for workload in release.workloads for container in workload.containers)
@@ -125,20 +89,28 @@ def config(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
         is_invalid = any(parse_config(one) is None and _STORAGE.search(one) for one in config_texts(server))
         if is_invalid and "envsubst" not in server.everything:
-            yield Violation(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
+            yield Violation(
+                f"the configuration of {server} is no valid HCL", "check its quotes and braces", settings=(_CONFIG,)
+            )
         yield undecided
         workload, listeners = server.workload, listeners_of(server)
         for _, one in () if _is_injected(workload) or workload.init_containers else blocks(server, "listener"):
             for key in () if is_on(one, "tls_disable") else ("tls_cert_file", "tls_key_file"):
                 if text_at(one, key).startswith("/") and not server.mount_of(text_at(one, key)):
-                    yield Violation(f"the {key} of {server} is in none of its volumes")
+                    yield Violation(f"the {key} of {server} is in none of its volumes", settings=(whole_name(key),))
         if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
-            yield Violation(f"{server} listens only on the loopback address", 'set `address = "[::]:8200"`')
+            yield Violation(
+                f"{server} listens only on the loopback address",
+                'set `address = "[::]:8200"`',
+                settings=('listener +"',),
+            )
         # With a `seal`, a restart unseals the server. In development mode it is never sealed.
         states = [one for one in states_that_fail(server, "livenessProbe") if one != "sealed" or not has_seal(server)]
         if states and not undecided and storage_of(server)[0] != "inmem":
             why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
-            yield Violation(why, f"probe `{_HEALTH}`", release.repair(workload, "vault-config"))
+            yield Violation(
+                why, f"probe `{HEALTH}`", release.repair(workload, "vault-config"), settings=("livenessProbe:",)
+            )
 
 
 def _is_injected(workload: Workload) -> bool:
@@ -157,6 +129,7 @@ def _annotation(workload: Workload, name: str) -> str:
     "Vault's agent can be injected into the pods that ask for it",
     effect="these pods are refused, or get no secret",
     fix="set `automountServiceAccountToken: true`",
+    settings=("automountServiceAccountToken:",),
 )
 def injection(release: ChartRelease) -> ChartFindings:
     for workload in filter(_is_injected, release.workloads):
@@ -176,10 +149,18 @@ def injection(release: ChartRelease) -> ChartFindings:
         folder = _annotation(workload, "secret-volume-path") or "/vault/secrets"
         # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
         if folder in paths and not _annotation(workload, "agent-inject-containers"):
-            yield Violation(f"{workload} mounts {folder}, which the injector mounts a second time", "remove that mount")
+            yield Violation(
+                f"{workload} mounts {folder}, which the injector mounts a second time",
+                "remove that mount",
+                settings=(whole_name(folder),),
+            )
         for name in (name for name, value in workload.annotations.items() if value.startswith("{{`{{")):
             why = f"the annotation {name} of {workload} is still escaped, so the agent writes the template itself"
-            yield Violation(why, "do not escape an annotation that the chart does not pass through `tpl`")
+            yield Violation(
+                why,
+                "do not escape an annotation that the chart does not pass through `tpl`",
+                settings=(whole_name(name),),
+            )
 
 
 @chart_rule(
@@ -189,6 +170,7 @@ def injection(release: ChartRelease) -> ChartFindings:
     effect="Vault is down for as long as that server is",
     fix="run three servers on a storage that supports HA",
     experiment=KILL,
+    settings=(REPLICAS,),
 )
 def quorum(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
@@ -199,9 +181,11 @@ def quorum(release: ChartRelease) -> ChartFindings:
         if workload.replicas == 1:
             yield Violation(f"{server} has one server", values=values)
         elif kind in _WITHOUT_HA:
-            yield Violation(f"the {kind} storage of {server} does not support HA", values=values)
+            yield Violation(f"the {kind} storage of {server} does not support HA", values=values, settings=(_CONFIG,))
         elif kind in _OPT_IN_HA and not is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
-            yield Violation(f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`')
+            yield Violation(
+                f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`', settings=(_CONFIG,)
+            )
         elif kind == "raft" and workload.replicas == 2:
             yield Violation(f"{server} has two voters, and one is no majority", values=values)
 
@@ -213,6 +197,7 @@ def quorum(release: ChartRelease) -> ChartFindings:
     effect="a new or emptied server stays outside the cluster, so it cannot take over",
     fix="add a `retry_join` for each server, with the scheme and port of its listener",
     experiment=KILL,
+    settings=(_CONFIG,),
 )
 def join(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
@@ -224,7 +209,12 @@ def join(release: ChartRelease) -> ChartFindings:
             yield Violation(why, values=values) if (why := _unjoinable(release, server)) else HOLDS
             node_id = text_at(settings, "node_id")
             if node_id and not re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id)) and _is_as_written(server):
-                yield Violation(f"all servers of {server} have the same `node_id`", "remove `node_id`", values)
+                yield Violation(
+                    f"all servers of {server} have the same `node_id`",
+                    "remove `node_id`",
+                    values,
+                    settings=("node_id",),
+                )
             yield from _unreachable(release, server)
 
 
@@ -263,7 +253,11 @@ def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
     addresses = re.findall(r"""(?i)cluster_addr["']? *[=:] *["']?([^\s"']*)""", server.everything)
     is_fixed = addresses and all(re.fullmatch(r"https?://[a-z0-9.:-]+", one) for one in addresses)
     if is_fixed and not server.unseen and not re.search("envsubst|sed .*POD_NAME", server.everything):
-        yield Violation(f"all servers of {server} have the same `cluster_addr`", "put the pod's own name into it")
+        yield Violation(
+            f"all servers of {server} have the same `cluster_addr`",
+            "put the pod's own name into it",
+            settings=("(?i)cluster_addr(?!ess)",),
+        )
     peers = release.find("Service", server.workload.namespace, text_at(server.workload.object.spec, "serviceName"))
     if (
         peers
@@ -272,7 +266,13 @@ def _unreachable(release: ChartRelease, server: Container) -> ChartFindings:
     ):
         is_published = is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
         why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
-        yield HOLDS if is_published else Violation(why, "set `publishNotReadyAddresses: true` in that Service")
+        yield (
+            HOLDS
+            if is_published
+            else Violation(
+                why, "set `publishNotReadyAddresses: true` in that Service", settings=("publishNotReadyAddresses:",)
+            )
+        )
 
 
 def _is_no_peer(release: ChartRelease, workload: Workload, host: str) -> bool:
@@ -294,6 +294,7 @@ def _is_as_written(server: Container) -> bool:
     effect="a restarted server stays sealed until somebody unseals it, so each failure uses up a standby",
     fix="add a `seal` for your KMS, or for a transit Vault",
     experiment=KILL,
+    settings=(_CONFIG,),
 )
 def auto_unseal(release: ChartRelease) -> ChartFindings:
     helpers = [
@@ -321,12 +322,15 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
     effect="a replaced pod has lost its data, and with it the secrets or its vote",
     fix="put the storage's `path` on a volume claim",
     experiment="vault-all-kill",
+    settings=(_CONFIG,),
 )
 def persistence(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
         kind, settings = storage_of(server)
         if kind == "inmem":
-            yield Violation(f"{server} keeps its data in memory", "leave development mode")
+            yield Violation(
+                f"{server} keeps its data in memory", "leave development mode", usual_key="server.dev.enabled"
+            )
         elif kind in ("raft", "file") and not server.keeps(text_at(settings, "path")):
             values = None if server.keeps() else release.repair(server.workload, "vault-persistence")
             yield Violation(f"the {kind} storage of {server} is on no volume claim", values=values)
@@ -359,13 +363,15 @@ def service(release: ChartRelease) -> ChartFindings:
             if not undecided and "kubernetes" not in dict(blocks(server, "service_registration")):
                 why = f"the {resource} selects the label {label}, which {server} sets only with `service_registration`"
                 values = release.repair(server.workload, "raft") if storage_of(server)[0] == "raft" else None
-                yield Violation(why, values=values)
+                yield Violation(why, values=values, at=server.workload.object, settings=(_CONFIG,))
             elif resource.spec.get("publishNotReadyAddresses") is True and (
                 resource in used or f"'{resource.name}'" in routes
             ):
                 why = f"the {resource} includes pods that are not ready, so it keeps a dead leader"
                 values = release.repair(server.workload, "vault-service")
-                yield Violation(why, "set `publishNotReadyAddresses: false`", values)
+                yield Violation(
+                    why, "set `publishNotReadyAddresses: false`", values, settings=("publishNotReadyAddresses:",)
+                )
 
 
 @chart_rule(
@@ -374,6 +380,7 @@ def service(release: ChartRelease) -> ChartFindings:
     "Pods get their secrets while one injector is down",
     effect="during a drain, pods start without their secrets or not at all",
     fix="run two injectors, with a disruption budget",
+    settings=(REPLICAS,),
 )
 def injector(release: ChartRelease) -> ChartFindings:
     hooks = [

@@ -111,7 +111,7 @@ def test_the_report_stays_out_of_a_chart_that_is_the_current_folder(tmp_path: Pa
 @needs_helm
 def test_a_snippet_says_which_text_it_replaces(ask) -> None:
     snippet = ask("--chart", SHOP, "--set", "sessions.enabled=true").broken["redis-lone-master"]["snippet"]
-    assert snippet.startswith("# This replaces any sessions.replica.configuration of your own")
+    assert snippet.startswith("# If you already set sessions.replica.configuration, merge the two")
 
 
 @pytest.mark.parametrize(

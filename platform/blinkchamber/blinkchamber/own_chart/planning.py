@@ -24,6 +24,7 @@ from chaosblink.conformance.charts.rules import ChartRelease
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Json
+from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system.locations import RUNS
@@ -61,8 +62,8 @@ class InstallPlan:
     renderer: Renderer
     release: ChartRelease
     manifests: dict[Path, list[Object]]
-    findings: dict[str, str]
-    """A sentence for each broken rule that does not stop the installation."""
+    findings: dict[str, ChartResult]
+    """The broken rules that do not stop the installation, by their names."""
 
     @property
     def namespace(self) -> str:
@@ -88,12 +89,11 @@ def planned(request: InstallRequest, off: dict[str, str], progress: Progress) ->
             refuse(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
-        findings = {
-            one.rule: f"Reading the chart: {one.why} (rule {one.rule})." for one in read.results if one.status == FAIL
-        }
-        progress(f"read the chart: {len(release.objects)} objects, with {', '.join(read.servers) or 'no known server'}")
-        for line in findings.values():
-            progress(f"warning: {line}")
+        findings = {one.rule: one for one in read.results if isinstance(one, ChartResult) and one.status == FAIL}
+        servers = ", ".join(read.servers) or "no known server"
+        progress(f"read the chart {read.name}: {len(release.objects)} objects, with {servers}")
+        for finding in findings.values():
+            progress(f"warning: {finding.warning}")
         if read.expected and not (manifests or request.has_command):
             progress(f"expected from outside the chart: {'; '.join(read.expected)}")
         yield InstallPlan(request, renderer, release, manifests, findings)

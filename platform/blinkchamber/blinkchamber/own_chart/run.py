@@ -126,10 +126,11 @@ def _test(
     progress("allowing chaos")
     faults.allow(installed.kind, file, every_fault=True)
     progress("applying the conformance rules")
-    readiness = findings.conformance(installed.kind.name, file)
+    in_chart = installed.plan.findings
+    readiness = findings.conformance(installed.kind.name, file).with_places(in_chart)
     click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
     checked_live = {one.rule for one in readiness.results if one.status != OFF}
-    warnings = [*installed.notes, *(line for rule, line in installed.plan.findings.items() if rule not in checked_live)]
+    warnings = [*installed.notes, *(one.warning for rule, one in in_chart.items() if rule not in checked_live)]
     repeat_with = shlex.join(_repeating_options(installed.plan.request))
     results = findings.ReportAdditions(chart, readiness, warnings, f"chaosblink run {repeat_with}")
     images = identity.images_of(installed.watch.pods())

@@ -1,0 +1,222 @@
+"""Finds the file and the key in which the fix for a chart rule's violation belongs.
+
+If the violation has values that repair it, their keys are the answer. Otherwise its `settings` are looked up in the
+values and templates behind the object at fault. A wrong place would mislead, so only a single match counts; with
+several or none, the answer is the object's template.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.helm_errors import TEMPLATE
+from chaosblink.conformance.charts.objects import Object, as_text, flattened, mapping_at, sub_chart_keys
+from chaosblink.conformance.charts.probing import Key
+from chaosblink.conformance.charts.release import Release
+from chaosblink.conformance.charts.renderer import Renderer
+from chaosblink.conformance.charts.rules import Violation
+from chaosblink.conformance.charts.value_places import ValuePlaces, dotted
+from chaosblink.instances import PlatformError
+from chaosblink.recording.chart_results import Edit, FixPlace
+
+_NAMED_OBJECT = re.compile(r"(?=\b([A-Z]\w+ [^\s,;]+))")
+"""A kind and a name, such as `StatefulSet db`."""
+_VALUE = re.compile(r"\.Values((?:\.\w+)+)")
+_VALUE_FOLLOWS = re.compile(r"""[\s"':=,|-]*(?:value:[\s"']*)?\{\{[^{}]*?""" + _VALUE.pattern)
+"""The text between a setting's name and the Helm value that a template gives it."""
+_NO_SETTINGS = ("image", "repository")
+"""Values that often hold a server's name, but no address."""
+
+
+class FixLocator:
+    """Locates fixes in one release. Without a `renderer`, only the manifests are known."""
+
+    def __init__(self, release: Release, renderer: Renderer | None = None) -> None:
+        self._release, self._renderer = release, renderer
+        self._charts: dict[Key, ChartFiles] = {}
+
+    @cached_property
+    def values(self) -> ValuePlaces | None:
+        """None for manifests, and for values that Helm can read but we cannot."""
+        try:
+            return ValuePlaces(self._renderer) if self._renderer else None
+        except PlatformError:
+            return None
+
+    @cached_property
+    def _by_name(self) -> dict[str, list[Object]]:
+        named: dict[str, list[Object]] = {}
+        for resource in self._release.objects:
+            if not mapping_at(resource.data, "operated"):
+                named.setdefault(str(resource), []).append(resource)
+        return named
+
+    def places(self, violation: Violation) -> tuple[FixPlace, ...]:
+        """Return where a violation's fix belongs; nothing if it is about no object."""
+        named = (self._by_name.get(name) for name in _NAMED_OBJECT.findall(violation.why))
+        at_fault = [violation.at] if violation.at else next(filter(None, named), [])
+        repair = dict(flattened(violation.values or {}))
+        if not (values := self.values):
+            keys = [FixPlace(Edit.SET, "your values", key=dotted(key)) for key in repair]
+            holders = [self._holder(resource, violation.settings) for resource in at_fault]
+            return (*keys, *(place for holder in holders for place in _in_manifests(holder, not repair)))
+        if repair:
+            differing = [key for key, value in repair.items() if values.value_of(key) != value]
+            return tuple(map(values.place_for, differing or repair))
+        return tuple(place for resource in at_fault for place in self._in_chart(values, resource, violation))
+
+    def of_render_error(self, violation: Violation) -> tuple[FixPlace, ...]:
+        """Return the value that Helm's error names, if any, and the template that fails."""
+        if not (values := self.values) or not (template := TEMPLATE.search(violation.why)):
+            return ()
+        keys = [_whole_key(template[1], path) for path in _VALUE.findall(violation.why)[:1]]
+        return *map(values.place_for, keys), self._template(values, template[1], int((template[2] or ":0")[1:]))
+
+    def _in_chart(self, values: ValuePlaces, resource: Object, violation: Violation) -> list[FixPlace]:
+        """Return the places of a violation's settings, or else its usual key, or else the object's template."""
+        prefix, chart = sub_chart_keys(resource.source), self._chart_of(values, resource.source)
+        found = [self._of_setting(values, resource, re.compile(one, re.MULTILINE)) for one in violation.settings]
+        if places := [place for place in found if place]:
+            return places
+        usual = tuple(violation.usual_key.split("."))
+        if usual[1:] and usual[1] in mapping_at(chart.data("values.yaml"), usual[0]):
+            return [values.place_for((*prefix, *usual))]
+        template = [self._template(values, resource.source)] if resource.source else []
+        if chart.is_packed and prefix:
+            return [FixPlace(Edit.LOOK_UNDER, values.last_file, key=dotted(prefix)), *template]
+        return template
+
+    def _of_setting(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> FixPlace | None:
+        """Return the one value or line of a template from which an object gets a setting."""
+        prefix, holders = sub_chart_keys(resource.source), self._with_its_configuration(resource)
+        rendered = "\n".join(self._texts_of(resource))
+        candidates = {
+            key: value
+            for key, value in flattened(values.effective)
+            if (key[: len(prefix)] == prefix or key[0] == "global") and key[-1] not in _NO_SETTINGS
+        }
+        by_content = {
+            values.place_for_part_of(key)
+            for key, value in candidates.items()
+            if setting.search("\n".join(_texts(value))) and _is_within(value, rendered)
+        }
+        by_name = {  # a mapping that a template copies whole, such as annotations
+            values.place_for(key)
+            for key, value in candidates.items()
+            if setting.search(f"{key[-1]}: ") and re.search(_assignment(key[-1], value), rendered)
+        }
+        in_templates = {place for holder in holders for place in self._in_template(values, holder, setting)}
+        in_templates = in_templates or set(self._in_helpers(values, resource, setting))
+        with_keys = {place for place in in_templates if place.key}
+        return next((one.pop() for one in (by_content, with_keys or in_templates, by_name) if len(one) == 1), None)
+
+    def _with_its_configuration(self, resource: Object) -> list[Object]:
+        """Return an object, and for a workload also the ConfigMaps and Secrets that it uses."""
+        used = [
+            self._release.find(kind, workload.namespace, name)
+            for workload in self._release.workloads
+            if workload.object is resource
+            for kind, name, _ in workload.references()
+        ]
+        return [resource, *filter(None, dict.fromkeys(used))]
+
+    def _holder(self, resource: Object, settings: tuple[str, ...]) -> Object:
+        """Return the ConfigMap or Secret that has a workload's first setting, or else the object itself."""
+        for holder in self._with_its_configuration(resource) if settings else ():
+            if re.search(settings[0], "\n".join(_texts(holder.data))):
+                return holder
+        return resource
+
+    def _texts_of(self, resource: Object) -> Iterator[str]:
+        """Yield everything in an object, and for a workload also its variables and files."""
+        yield from _texts(resource.data)
+        for workload in (one for one in self._release.workloads if one.object is resource):
+            for container in workload.all_containers:
+                yield from (container.everything, *container.readable.values())
+
+    def _in_template(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
+        """Yield each place of a setting in an object's template, except among objects of another kind."""
+        text = self._chart_of(values, resource.source).text(_within_chart(resource.source))
+        for match in setting.finditer(text):
+            document = text[: match.start()].rpartition("\n---")[2] + text[match.start() :].partition("\n---")[0]
+            if {*re.findall(r"(?m)^kind: (\w+)", document)} <= {resource.kind}:
+                yield from self._at_match(values, resource.source, match)
+
+    def _in_helpers(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
+        """Yield each place of a setting in the named templates of an object's chart."""
+        chart = self._chart_of(values, resource.source)
+        for name in (name for name in chart.files if name.startswith("templates/_")):
+            for match in setting.finditer(chart.text(name)):
+                yield from self._at_match(values, f"{resource.chart}/{name}", match)
+
+    def _at_match(self, values: ValuePlaces, source: str, match: re.Match[str]) -> Iterator[FixPlace]:
+        """Yield the value that a template gives a setting, or else that line if the user can edit it."""
+        before = match.string[: match.start()]
+        line_so_far = before.rpartition("\n")[2]
+        if line_so_far.lstrip().startswith("#") or line_so_far.count("{{") > line_so_far.count("}}"):
+            return
+        if value := _VALUE_FOLLOWS.match(match.string, match.end()):
+            if values.value_of(key := _whole_key(source, value[1])) is not None:  # else `with` has changed the dot
+                yield values.place_for(key)
+        elif not self._chart_of(values, source).is_packed:
+            yield self._template(values, source, before.count("\n") + 1)
+
+    def _chart_of(self, values: ValuePlaces, source: str) -> ChartFiles:
+        """Return the chart or sub-chart with a template."""
+        if (keys := sub_chart_keys(source)) not in self._charts:
+            chart = values.chart
+            for key in keys:
+                chart = chart.children().get(key) or ChartFiles({}, f"{chart.folder}charts/{key}/", is_packed=True)
+            self._charts[keys] = chart
+        return self._charts[keys]
+
+    def _template(self, values: ValuePlaces, source: str, line: int = 0) -> FixPlace:
+        """Return a template by its path on the disk. Helm's own path has aliases instead of folders."""
+        path = Path(values.source, self._chart_of(values, source).folder, _within_chart(source))
+        return FixPlace(Edit.TEMPLATE, source if values.chart.is_packed else str(path), line)
+
+
+def _in_manifests(resource: Object, with_template: bool) -> Iterator[FixPlace]:
+    """Yield the template that has made an object, or else its place in the manifests."""
+    if resource.source and with_template:
+        yield FixPlace(Edit.TEMPLATE, resource.source)
+    elif not resource.source and resource.file:
+        yield FixPlace(Edit.MANIFEST, resource.file, resource.line)
+
+
+def _within_chart(source: str) -> str:
+    return "templates/" + source.partition("/templates/")[2]
+
+
+def _whole_key(source: str, path: str) -> Key:
+    """Return the outermost chart's key for what follows `.Values` in a template."""
+    key = tuple(path.split(".")[1:])
+    return key if key[0] == "global" else (*sub_chart_keys(source), *key)
+
+
+def _texts(data: Any) -> Iterator[str]:
+    """Yield every single value in some data, after its key if it has one."""
+    if isinstance(data, dict):
+        for key, value in data.items():
+            yield from _texts(value) if isinstance(value, dict | list) else [f"{key}: {as_text(value)}"]
+    elif isinstance(data, list):
+        for one in data:
+            yield from _texts(one)
+    else:
+        yield as_text(data)
+
+
+def _is_within(value: Any, rendered: str) -> bool:
+    """Return whether every line of a value has reached a rendered text, apart from lines that are templates."""
+    lines = "\n".join(_texts(value)).splitlines()
+    return all(line.strip() in rendered for line in lines if "{{" not in line)
+
+
+def _assignment(name: str, value: Any) -> str:
+    """Return a pattern for a setting with this value."""
+    return rf"{re.escape(name)}\W{{1,4}}{re.escape(as_text(value).strip()[:40])}"

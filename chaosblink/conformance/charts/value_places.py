@@ -1,0 +1,109 @@
+"""Knows in which file and on which line each Helm value is set, and where a new one would take effect."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import yaml
+
+from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.objects import STANDARD_INPUT, flattened, mapping_at, merged
+from chaosblink.conformance.charts.probing import Key
+from chaosblink.conformance.charts.renderer import Renderer
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.recording.chart_results import Edit, FixPlace
+from chaosblink.system.yaml_files import kubernetes_documents
+
+SET_OPTION = "--set"
+
+
+class Place(NamedTuple):
+    """Where a value is set."""
+
+    file: str
+    line: int
+    """0 for `--set`."""
+    is_anchor: bool = False
+    """Whether it is a YAML anchor, whose value may have its effect under another key."""
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}" if self.line else self.file
+
+
+class ValuePlaces:
+    """The values of a rendered chart, in three layers: its sub-charts' defaults, its values.yaml, and the user's."""
+
+    def __init__(self, renderer: Renderer) -> None:
+        self._renderer, self.source = renderer, without_secrets(renderer.chart.source)
+        self.chart, self.given = ChartFiles.read(renderer.path), renderer.as_helm_reads()
+        self.inherited, self.own = self.chart.inherited(), self.chart.data("values.yaml")
+        self.effective = merged(merged(self.inherited, self.own), self.given)
+        self.in_chart = _places(str(Path(self.source, "values.yaml")), self.chart.text("values.yaml"))
+
+    @cached_property
+    def by_key(self) -> dict[Key, Place]:
+        """Where each key was set last."""
+        places = dict(self.in_chart)
+        for name, content in self._renderer.texts.items():
+            places |= _places(name, content)
+        in_files = dict(flattened(self._renderer.given))
+        return places | {
+            key: Place(SET_OPTION, 0) for key, value in flattened(self.given) if in_files.get(key) != value
+        }
+
+    def value_of(self, key: Key) -> Any:
+        """Return the value that the chart gets for a key."""
+        return mapping_at(self.effective, *key[:-1]).get(key[-1])
+
+    @property
+    def last_file(self) -> str:
+        """The file in which a new key would take effect."""
+        if files := self._renderer.chart.files:
+            return _shown(files[-1])
+        return "a new file for -f" if self.chart.is_packed else str(Path(self.source, "values.yaml"))
+
+    def place_for(self, key: Key) -> FixPlace:
+        """Return where the user should set a key. Nobody edits the values.yaml of a packed chart."""
+        place = self.by_key.get(key)
+        if not place or (self.chart.is_packed and place == self.in_chart.get(key)):
+            return FixPlace(Edit.ADD, self.last_file, key=dotted(key))
+        if place.file == SET_OPTION:
+            return FixPlace(Edit.CHANGE, SET_OPTION, key=".".join(name.replace(".", r"\.") for name in key))
+        return FixPlace(Edit.CHANGE, _shown(place.file), place.line, dotted(key))
+
+    def place_for_part_of(self, key: Key) -> FixPlace:
+        """Like `place_for`, for a change within a value. A new list or text would replace the whole default."""
+        place, value = self.place_for(key), self.value_of(key)
+        has_parts = isinstance(value, list) or "\n" in str(value)
+        return replace(place, edit=Edit.COPY) if place.edit == Edit.ADD and has_parts else place
+
+
+def dotted(key: Key) -> str:
+    """Return a key as one word. A name with dots of its own gets quotes."""
+    return ".".join(name if re.fullmatch(r"[\w-]+", name) else f'"{name}"' for name in key)
+
+
+def _shown(file: str) -> str:
+    return STANDARD_INPUT if file == "-" else file
+
+
+def _places(name: str, content: str) -> dict[Key, Place]:
+    """Return the place of each key in a values file."""
+    found: list[tuple[Key, int, int]] = []
+
+    def walk(node: yaml.Node, path: Key) -> None:
+        for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
+            found.append(((*path, str(key.value)), key.start_mark.line + 1, id(value)))
+            walk(value, (*path, str(key.value)))
+
+    roots = [root for root, _ in kubernetes_documents(content, name)]
+    for root in roots:
+        walk(root, ())
+    # An alias is the very node of its anchor, so an anchor is the first key of a node that has several.
+    first = {node: key for key, _, node in reversed(found)}
+    anchors = {first[node] for key, _, node in found if first[node] != key}
+    return {key: Place(name, line, key in anchors) for key, line, _ in found}

@@ -1,0 +1,49 @@
+"""The Helm values that repair what the chart rules find in vault-helm and openbao-helm."""
+
+from __future__ import annotations
+
+from chaosblink.conformance.charts.objects import text_at
+from chaosblink.conformance.charts.release import Workload
+from chaosblink.conformance.charts.rules import Values
+from chaosblink.products.vault.chart_config import blocks, config_texts, parse_config, storage_of
+
+HEALTH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
+"""A probe that succeeds for every server that runs."""
+_PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlock"}
+"""A configuration with only these keys is the chart's default, which a repair may replace as a whole."""
+
+
+def repairs_for(workload: Workload) -> dict[str, Values]:
+    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
+    if workload.comes_from("injector-deployment.yaml"):
+        return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
+    if not (workload.comes_from("server-statefulset.yaml") and workload.labels.get("component") == "server"):
+        return {}
+    repairs: dict[str, Values] = {
+        "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
+        "vault-config": {"server": {"livenessProbe": {"path": HEALTH, "execCommand": []}}},
+        "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
+        "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
+    }
+    server = workload.containers[0]
+    storage, settings = storage_of(server)
+    keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
+    listeners = [one.keys() - {"address", "cluster_address"} for _, one in blocks(server, "listener")]
+    is_plain = keys <= _PLAIN_KEYS and listeners in ([], [{"tls_disable"}])
+    if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
+        raft = {"enabled": True, "config": _raft_config(workload, "openbao" if server.name == "openbao" else "vault")}
+        repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, workload.replicas), "raft": raft}}}
+    elif storage == "raft":
+        repairs["three"] = {"server": {"ha": {"replicas": 3}}}
+    return repairs
+
+
+def _raft_config(workload: Workload, home: str) -> str:
+    """Return the chart's default for Raft, with every server as a way to join."""
+    peers = [
+        f"{workload.name}-{n}.{text_at(workload.object.spec, 'serviceName')}" for n in range(max(3, workload.replicas))
+    ]
+    joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
+    listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
+    storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
+    return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'
