@@ -25,7 +25,7 @@ from chaosblink.publish.snapshots import without_headline
 from chaosblink.recording import snapshot, summary_file
 from chaosblink.recording.files import FIGURES, SIGNATURE, STATEMENT, SUMMARY, SUMMARY_MARKDOWN, TREND
 from chaosblink.recording.recorded_run import Run, read_run
-from chaosblink.report import comparison_view, conditions, served
+from chaosblink.report import comparison_view, conditions
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.junit import junit
 from chaosblink.report.overview import first_page
@@ -151,7 +151,6 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         summary=summary,
         headline=headline(summary),
         missing=missing,
-        service=served.rows((fault.title, fault.service) for fault in summary.faults),
         compared=compared,
         regressed=compared and compared.of(WORSE, BROKEN),
         comparison=comparison_view,
@@ -167,9 +166,7 @@ def _details(judged: JudgedRun, outcome: Outcome) -> View:
     recoveries = [one.recovery for experiment in experiments for one in experiment.rounds if one.recovery]
     return {
         "folder": run.folder.resolve().name,
-        "platform": str(run.facts.get("platform") or "the platform"),
         "own_words": conditions.words(run),
-        "stand_ins": conditions.stand_ins(run),
         "warnings": conditions.warnings(run),
         "folds": folds(outcome.verdicts, {experiment.name: experiment.title for experiment in experiments}),
         "experiments": [experiment_view(experiment, verdicts) for experiment in experiments],

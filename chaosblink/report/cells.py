@@ -286,7 +286,7 @@ def with_loss(cell: Cell, lost: float, promise: Verdict | None, only_confirmed: 
         return cell.with_remarks(f"{lost:,.0f} lost; allowed: {allowed_loss(promise)}")
     if promise and promise.verdict == FAIL:
         return cell
-    why = "allowed: writes without WAIT" if only_confirmed else "no promise covers them"
+    why = "allowed, because they did not wait for a replica (WAIT)" if only_confirmed else "no promise covers them"
     return cell.with_remarks(f"{lost:,.0f} lost; {why}")
 
 
@@ -297,7 +297,7 @@ def _without_damage(cell: Cell, data: DataImpact) -> Cell:
     if not data.promise or data.promise.verdict not in (PASS, NOT_TIMED):
         return replace(cell, measured=NOT_MEASURED, figure="", is_measured=False)
     if data.only_confirmed and "plain" not in data.kinds:
-        return replace(cell, measured="none with WAIT").with_remarks("data lost: none with WAIT")
+        return replace(cell, measured="none with WAIT").with_remarks("only writes that wait for a replica were tried")
     return replace(cell, measured="none")
 
 

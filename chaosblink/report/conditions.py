@@ -6,6 +6,7 @@ All of it comes from run.json and the rounds' settings, in which any key may be 
 from __future__ import annotations
 
 import json
+import re
 from datetime import datetime
 from typing import Any
 
@@ -16,6 +17,7 @@ from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import WORDS, RunFacts
 from chaosblink.recording.verdicts import Verdict
+from chaosblink.report.wording import class_of
 from chaosblink.system import text_files
 
 Pairs = list[tuple[str, str]]
@@ -49,6 +51,23 @@ def words(run: Run) -> dict[str, Any]:
 def tested(facts: RunFacts) -> str:
     """Return the platform's words on what a verdict is about; empty if it has none."""
     return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
+
+
+def deployed(run: Run) -> dict[str, str]:
+    """Return what each component of the platform gave as its version."""
+    return {name: version for name, version in pairs(run.facts.get("versions")) if name and version != "not deployed"}
+
+
+def versions(run: Run) -> list[str]:
+    """Return the name and version of each store that told them, as in `PostgreSQL 15.18`, and those of a cluster."""
+    rounds = (one for experiment in run.experiments for one in experiment.rounds)
+    named, stores = [], {store.partition("-")[0] for one in rounds for store in one.stores("all")}
+    for component, version in deployed(run).items():
+        number = re.match(r"(\D+ )?v?\d\S*", version)  # a server may put its product's name first
+        if number and component in (*stores, "kubernetes"):
+            title = class_of(component).title or component.capitalize()
+            named.append(number[0] if number[1] else f"{title} {number[0]}")
+    return named
 
 
 def commit(run: Run) -> str:
@@ -131,8 +150,11 @@ def tables(run: Run) -> dict[str, Pairs]:
     judges = ("promises", promises.judged_by(run.folder, run.target))
     logins = [("logins through", way)] if (way := logins_through(run)) else []
     read = {title: pairs(run.facts.get(name)) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
+    sentences = words(run).get("stand_ins") or {}
+    replaced = [(real, str(sentences.get(real, stand_in))) for real, stand_in in stand_ins(run)]
     return (
         {"The run": [*pairs(rest), *logins, judges]}
+        | ({"Stand-ins": replaced} if replaced else {})
         | read
         | {title: pairs(run.facts.get(name)) for name, title in _TITLES.items()}
     )

@@ -1,40 +1,17 @@
-"""The load that a run offered, and what became of it: sentences for the first page, and a round's chart."""
+"""Draws the load that a round offered, and what became of it."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OWN_PATH
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.impact.served import DELAYED
-from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import Figure, Look, chart
 from chaosblink.report.graphs.chart_round import Window, binned, lines
 
 BIN_S = 2
 _LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}
-
-
-def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
-    """Return the rounds' loads and what became of their people; empty if no round has recorded its load."""
-    counts = sum(rounds, Counter[str]())
-    different = list(dict.fromkeys(filter(None, loads)))
-    sentences = [f"The load was {', and in other rounds '.join(different)}."] if different else []
-    if arrived := counts.total() - counts["behind"]:
-        out = counts["gave up"] + counts["crowded"]
-        waited = f", and {counts[DELAYED]:,} got in only by retrying or after more than {REQUEST_LIMIT_MS / 1000:g} s"
-        sentences.append(f"Of {arrived:,} arriving people, {out:,} never got in{waited if counts[DELAYED] else ''}.")
-        if out or counts[DELAYED]:
-            sentences.append("People retry, while the failed logins and requests below are single tries.")
-    if counts["crowded"]:
-        sentences.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
-    if counts["behind"]:
-        sentences.append(
-            f"The load generator fell behind and left out {counts['behind']:,}; that is no platform failure."
-        )
-    return " ".join(sentences)
 
 
 def requests(recorded: Round, view: Window) -> Figure | None:

@@ -13,7 +13,7 @@ from chaosblink.judgement.deciding.outcome import JUDGED, Grounds, Outcome
 from chaosblink.judgement.deciding.outcome_rules import Consequence
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, PASS, TESTS, UNKNOWN, Verdict
 from chaosblink.recording.waivers import Waiver
-from chaosblink.report.wording import WORDS, amount, counted, counts
+from chaosblink.report.wording import DEFECT, WORDS, amount, counted, shown_as
 
 _EXCUSES = {
     Consequence.LATE_TIME_ACCEPTED: "--slow-machine ignores it",
@@ -53,9 +53,12 @@ def tally(verdicts: list[Verdict], left_out: Collection[str] = ()) -> str:
 
 
 def _tally_tests(tests: list[Verdict], noun: str) -> str:
-    by_word, words = Counter(each.verdict for each in tests), WORDS | {FAIL: "failed"}
-    others = [f"{count} {words.get(word, word)}" for word, count in counts(tests) if word != PASS]
-    return ", ".join([f"{by_word[PASS]} of {len(tests) - by_word[NOT_RUN]} {noun} passed", *others])
+    """Count the tests, except those that do not apply. One that confirms a defect has neither passed nor failed."""
+    by_word, words = Counter(map(shown_as, tests)), WORDS | {FAIL: "failed"}
+    judged = sum(by_word[word] for word in (PASS, *NOT_KEPT))
+    others = [f"{by_word[word]} {words[word]}" for word in (*NOT_KEPT, NOT_RUN) if by_word[word]]
+    others += [f"{by_word[DEFECT]} more confirmed a known defect"] if by_word[DEFECT] else []
+    return ", ".join([f"{by_word[PASS]} of {judged} {noun} passed", *others])
 
 
 def _tally_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:

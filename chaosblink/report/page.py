@@ -10,8 +10,8 @@ from markupsafe import Markup
 
 from chaosblink.recording.files import PAGE
 from chaosblink.report import conditions, served
-from chaosblink.report.diagnosis.broken import alike, reasons
-from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, amount, anchor, unbroken
+from chaosblink.report.diagnosis.broken import reasons
+from chaosblink.report.wording import SYMBOLS, WHOLE, WORDS, amount, anchor, cut, unbroken
 from chaosblink.system import text_files
 
 TEMPLATES = Path(__file__).with_name("templates")
@@ -37,9 +37,9 @@ def rendered(template: str | Path, **values: Any) -> str:
         lstrip_blocks=True,
         undefined=jinja2.StrictUndefined,
     )
-    environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
+    environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken, "cut": cut}
     environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
-    environment.globals |= {"reasons": reasons, "alike": alike, "service_columns": served.COLUMNS.values()}
+    environment.globals |= {"reasons": reasons, "service_columns": served.COLUMNS.values()}
     return environment.get_template(Path(template).name).render(css=Markup(_styles()), **values)
 
 

@@ -1,4 +1,4 @@
-"""Words the load of a run: what was offered, what was really sent, and how often the store under fault was probed.
+"""Words the load of a run: what was offered and sent, who got in, and how often the store under fault was probed.
 
 The user's own paths are the clients that a platform file defines for the user's applications.
 """
@@ -6,35 +6,48 @@ The user's own paths are the clients that a platform file defines for the user's
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.impact.served import DELAYED
+from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import is_number
-from chaosblink.report.offered import stated
 
 
-def of_run(rounds: Sequence[tuple[Round, Counter[str]]], achieved: Sequence[Mapping[str, float]] = ()) -> str:
-    """Return the load of these rounds and their people, where it holds, and what each round really `sent`."""
-    by_load: dict[str, list[tuple[Round, Counter[str]]]] = {}
-    for recorded, counts in rounds:
-        by_load.setdefault(str(recorded.settings.get("load") or ""), []).append((recorded, counts))
+def of_run(rounds: Sequence[Round]) -> str:
+    """Return the load of these rounds, and where each one holds if they differ; empty if none has recorded it."""
+    by_load: dict[str, list[Round]] = {}
+    for recorded in rounds:
+        if load := recorded.settings.get("load"):
+            by_load.setdefault(str(load), []).append(recorded)
+    is_alike = len(by_load) == 1 and all(each.settings.get("load") for each in rounds)
     sentences = []
     for load, alike in by_load.items():
-        with_this_load = [recorded for recorded, _ in alike]
-        where = (
-            f" in {names(list(dict.fromkeys(each.experiment for each in with_this_load)))}" if len(by_load) > 1 else ""
-        )
-        sentences += [
-            stated([load and load + where], [counts for _, counts in alike]),
-            _of_paths(with_this_load) if load else "",
-        ]
-    return " ".join(filter(None, [*sentences, _really_sent(achieved)]))
+        where = "" if is_alike else f" in {names(list(dict.fromkeys(each.experiment for each in alike)))}"
+        sentences += [f"The load was {load}{where}.", _of_paths(alike)]
+    return " ".join(filter(None, sentences))
 
 
-def _really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
+def of_people(rounds: Iterable[Counter[str]]) -> str:
+    """Say what became of the people who came to log in during these rounds; empty if none came."""
+    counts, sentences = sum(rounds, Counter[str]()), []
+    if arrived := counts.total() - counts["behind"]:
+        out = counts["gave up"] + counts["crowded"]
+        fate = f"{out:,} never got in" if out else "all got in"
+        waited = f"; {counts[DELAYED]:,} had to retry or wait over {REQUEST_LIMIT_MS / 1000:g} s"
+        sentences.append(f"Of {arrived:,} people who came to log in, {fate}{waited if counts[DELAYED] else ''}.")
+    if counts["crowded"]:
+        sentences.append(f"{counts['crowded']:,} could not even try, because too many were waiting.")
+    if counts["behind"]:
+        sentences.append(f"Our load generator fell behind and left out {counts['behind']:,} of the planned people.")
+    return " ".join(sentences)
+
+
+def really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
+    """Word the requests a second that each source of load `sent` in these rounds."""
     sources = dict.fromkeys(source for each in rounds for source in each)
     parts = [f"{_between([each[source] for each in rounds if source in each])} {source}" for source in sources]
     return f"Requests really sent each second: {', '.join(parts)}." if parts else ""

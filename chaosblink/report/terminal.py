@@ -6,7 +6,6 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from textwrap import shorten
 
 from rich.console import Console
@@ -20,7 +19,7 @@ from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOW
 from chaosblink.report import console as report_console
 from chaosblink.report.cells import Cell
 from chaosblink.report.console import RunBar
-from chaosblink.report.diagnosis.broken import Broken, alike, reasons, urgency
+from chaosblink.report.diagnosis.broken import Broken, reasons, urgency
 from chaosblink.report.diagnosis.causes import Diagnosis
 from chaosblink.report.overview import view
 from chaosblink.report.overview.fault_row import FaultRow
@@ -131,10 +130,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     *facts, ours = headline(summary)
     line = "   ".join([*facts, ours])
     console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
-    if summary.stand_ins:
-        console.print(Text(_stand_ins(summary), "dim"))
-    if summary.load:
-        console.print(Text(summary.load))
+    if conditions := " ".join(note.text for note in view.tested(summary)):
+        console.print(Text(conditions))
     _print_notes(view.above(summary), console)
     _print_failures(summary, console)
     for broken, more in all_reasons(summary) if is_verbose() else ():
@@ -142,20 +139,29 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         _print_repeat(broken, console)
     if summary.faults:
         console.print("", *report_console.table(summary.faults, console.width))
+    _print_notes([view.Note(summary.people)], console)
     for fault in summary.faults:
         if notes := [*view.warnings(fault), *_details(fault)]:
             console.print(Text(f"\n{fault.title}:", "bold"))
             console.print(*(indented(Text(text, COLOURS.get(look, "")), 2) for text, look in notes))
-    notes = [view.Note(summary.comparison), *view.below(summary)]
-    notes += view.reach(summary) if is_verbose() or WHOLE[summary.verdict] != FAIL else ()
-    _print_notes([*notes, *map(view.Note, summary.scope.rules if is_verbose() else ())], console)
+    _print_notes([view.Note(summary.comparison), *view.cautions(summary)], console)
+    _print_notes(view.skipped(summary), console, as_list=True)
+    if is_verbose() or WHOLE[summary.verdict] != FAIL:  # after a failure, the reader has enough to do
+        _print_notes([view.Note(" ".join(_untried(summary)))], console)
+    method = [*view.method(summary), *map(view.Note, summary.scope.rules)] if is_verbose() else view.repeated(summary)
+    _print_notes(method, console)
 
 
-def _print_notes(notes: Iterable[view.Note], console: Console) -> None:
-    for text, look in (note for note in notes if note.text):
-        console.print(
-            Text("\n") + _wrapped(Text.assemble((text, COLOURS.get(look, ""))), console, 0, 0), soft_wrap=True
-        )
+def _untried(summary: Summary) -> list[str]:
+    """Return what was not tried, with a sentence in place of the page's grid."""
+    return list(filter(None, [summary.coverage.gaps(), *(note.text for note in view.untried(summary))]))
+
+
+def _print_notes(notes: Iterable[view.Note], console: Console, as_list: bool = False) -> None:
+    """Print each note as a paragraph, or as an entry with a hanging indent."""
+    for position, (text, look) in enumerate(note for note in notes if note.text):
+        wrapped = _wrapped(Text.assemble((text, COLOURS.get(look, ""))), console, 0, 2 if as_list else 0)
+        console.print(Text("" if as_list and position else "\n") + wrapped, soft_wrap=True)
 
 
 def _details(fault: FaultRow) -> list[view.Note]:
@@ -174,8 +180,7 @@ def _print_failures(summary: Summary, console: Console) -> None:
     leading = [
         each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in diagnoses
     ]
-    others = [*summary.broken, *(each for fault in summary.faults for each in view.undiagnosed(fault))]
-    every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(others))
+    every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(_undiagnosed(summary)))
     every.sort(key=lambda each: urgency(each[0]))
     listed = [each for position, each in enumerate(every) if position < LISTED or each[0].lost_data or is_verbose()]
     last = {broken.reproduce: broken for broken, _ in listed}
@@ -191,6 +196,10 @@ def _print_failures(summary: Summary, console: Console) -> None:
             _print_repeat(broken, console)
     if len(every) > len(listed):
         console.print(f"\nand {len(every) - len(listed)} more in the report, or with --verbose")
+
+
+def _undiagnosed(summary: Summary) -> list[Broken]:
+    return [*summary.broken, *(each for fault in summary.faults for each in view.undiagnosed(fault))]
 
 
 def _print_diagnosis(experiment: str, diagnosis: Diagnosis, console: Console) -> None:
@@ -214,9 +223,7 @@ def _wrapped(text: Text, console: Console, first: int, later: int) -> Text:
 
 def _print_reason(broken: Broken, more: int, why: str, console: Console) -> None:
     label = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
-    if broken.verdict == UNKNOWN:
-        broken = replace(broken, sentence=f'the promise "{broken.sentence}"')
-    console.print(label + Text(_promise(broken, more)))
+    console.print(label + Text(view.reason(broken, more)[0]))
     console.print(indented(Text(why), 2))
 
 
@@ -225,38 +232,47 @@ def _print_repeat(broken: Broken, console: Console) -> None:
         console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
 
 
-def _promise(broken: Broken, more: int) -> str:
-    measured = f" (measured: {broken.measured})" if broken.measured else ""
-    return f"{broken.sentence}{measured}{alike(more)}"
-
-
-def _stand_ins(summary: Summary) -> str:
-    named = [each for each in summary.stand_ins if each not in summary.about_stand_ins]
-    return " ".join([f"Tested with stand-ins for {', '.join(named)}.", *summary.about_stand_ins.values()])
-
-
 def markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
     """Write the lines for a CI job's page, with users' text escaped. `warned` has the warnings from before the run."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
-    if summary.tested:
-        yield f"**{plain(summary.tested)}**\n"
-    yield " · ".join(map(plain, headline(summary)))
-    above = [summary.load, *(note.text for note in view.above(summary)), summary.comparison]
-    yield from (f"\n{plain(line)}" for line in above if line)
-    for fault in summary.faults:
-        for each in fault.diagnoses:
-            lines = (plain(f"{label}: {text}" if label else text) for label, text in each.lines())
-            yield "<br>".join([f"\n**{plain(fault.title)}: {plain(each.headline)}**", *lines])
+    yield f"**{view.question(summary)}** {view.answer(summary)}"
+    yield from _paragraphs(summary.comparison, *(note.text for note in (*view.above(summary), *view.cautions(summary))))
+    yield from _markdown_failures(summary)
+
+    yield "\n### What was tested?"
+    yield from [f"\n**{plain(summary.tested)}**"] if summary.tested else []
+    yield from _paragraphs(" ".join(note.text for note in view.tested(summary)))
+    yield f"\n{' · '.join(map(plain, [*summary.versions, *headline(summary)]))}"
     if summary.faults:
+        yield "\n### What did users notice?"
         yield from _markdown_table(summary.faults)
-    for broken, more in all_reasons(summary):
-        again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
-        heading = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
-        yield f"\n**{heading}**<br>{plain(shorten(broken.told or broken.why, LONGEST))}{again}"
-    yield from (f"\n{plain(text)}" for text, _ in (*view.below(summary), *view.reach(summary), *view.method(summary)))
+        yield from _paragraphs(summary.people)
+    if untried := [*_untried(summary), *(note.text for note in view.skipped(summary))]:
+        yield "\n### What was not tried?\n"
+        yield from (f"- {plain(line)}" for line in untried)
     yield from (f"\nBefore the run: {plain(line)}" for line in warned)
-    if summary.stand_ins:
-        yield f"\n{plain(_stand_ins(summary))}"
+    if method := [note.text for note in view.method(summary)]:
+        yield "\n<details><summary>How it was measured</summary>"
+        yield from _paragraphs(*method)
+        yield "\n</details>"
+
+
+def _paragraphs(*texts: str) -> Iterator[str]:
+    return (f"\n{plain(text)}" for text in texts if text)
+
+
+def _markdown_failures(summary: Summary) -> Iterator[str]:
+    """Write each diagnosis, and then each promise without one."""
+    for fault in summary.faults:
+        commands = {each.promise: each.reproduce for each in fault.broken}
+        for each in fault.diagnoses:
+            lines = [*each.lines(), ("Repeat it", commands.get(each.promises[0], ""))]
+            texts = (plain(f"{label}: {text}" if label else text) for label, text in lines if text)
+            yield "<br>".join([f"\n**{plain(fault.title)}: {plain(each.headline)}**", *texts])
+    for broken, more in reasons(_undiagnosed(summary)):
+        promise, found = view.reason(broken, more)
+        again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
+        yield f"\n**{WORDS[broken.verdict].upper()}: {plain(promise)}**<br>{plain(found)}{again}"
 
 
 def _markdown_table(faults: Sequence[FaultRow]) -> Iterator[str]:

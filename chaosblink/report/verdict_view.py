@@ -7,7 +7,18 @@ from dataclasses import dataclass
 
 from chaosblink.recording.verdicts import NOT_KEPT, NOT_RUN, ORDER, PASS, Verdict, worst_word
 from chaosblink.report.graphs.canvas import is_number
-from chaosblink.report.wording import NO_FIGURE, View, amount, anchor, class_of, counts, sentence, title
+from chaosblink.report.wording import (
+    DEFECT,
+    NO_FIGURE,
+    View,
+    amount,
+    anchor,
+    class_of,
+    counts,
+    sentence,
+    shown_as,
+    title,
+)
 
 _HEADINGS = {
     "": "The run itself",
@@ -25,6 +36,7 @@ class PromiseRow:
     """One verdict in words."""
 
     verdict: str
+    """Or DEFECT."""
     sentence: str
     id: str
     fault: str
@@ -92,7 +104,7 @@ def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:
     experiment, measured, is_not_kept = verdict.experiment, verdict.measured, verdict.verdict in NOT_KEPT
     folders = [path.rpartition("/")[0] or path for path in verdict.evidence]
     return PromiseRow(
-        verdict=verdict.verdict,
+        verdict=DEFECT if shown_as(verdict) == DEFECT else verdict.verdict,
         sentence=sentence(verdict),
         id=anchor(experiment, verdict.promise or "none"),
         fault=titles.get(experiment) or title(experiment),

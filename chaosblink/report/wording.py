@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import Any
 
@@ -18,12 +18,15 @@ from chaosblink.system.locations import EXPERIMENTS
 View = dict[str, Any]
 """The values that a template gets."""
 
-SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~"}
+DEFECT, SWITCHED_OFF, NOT_APPLICABLE = "known defect", "switched off", "not for this platform"
+"""What a test is shown as if it passed by confirming a defect, or was skipped for one of two reasons."""
+SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~", DEFECT: "!"}
 WORDS = {FAIL: "broken", UNKNOWN: "could not be judged", PASS: "kept", NOT_RUN: "not run", NOT_TIMED: "not timed here"}
 WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """For each verdict on a whole run, the verdict on a promise whose symbol and colour it takes."""
 NO_FIGURE = "\u2013"
-_NOT_APPLICABLE = "not for this platform"
+_LONGEST = 300
+"""Characters of a sentence. A test's name may have thousands."""
 
 
 @cache
@@ -43,18 +46,45 @@ def class_of(component: str) -> type[Server]:
 
 def sentence(verdict: Verdict) -> str:
     """Return a verdict's promise as a sentence, or else its id."""
-    return verdict.sentence or verdict.promise or "a promise without a name"
+    return cut(verdict.sentence or verdict.promise or "a promise without a name", _LONGEST)
+
+
+def cut(text: str, most: int) -> str:
+    """Return a text with at most so many characters, even if it is one word."""
+    return text if len(text) <= most else f"{text[: most - 3]}..."
+
+
+def protection_off(verdict: Verdict) -> str:
+    """Return the setting that is off, if a test was skipped for that reason. Earlier releases said so only in words."""
+    if not verdict.is_for_other_platforms:
+        return ""
+    in_words = re.findall(r"(\w+(?:\.\w+)+) is off$", verdict.why)
+    return next(iter([fact.detail for fact in verdict.facts if fact.what == "switched_off"] + in_words), "")
+
+
+def shown_as(verdict: Verdict) -> str:
+    """Return the verdict's word, unless that would mislead."""
+    if verdict.verdict == PASS and any(fact.what == "confirms_defect" for fact in verdict.facts):
+        return DEFECT
+    if verdict.is_for_other_platforms:
+        return SWITCHED_OFF if protection_off(verdict) else NOT_APPLICABLE
+    return verdict.verdict
 
 
 def counts(verdicts: Iterable[Verdict]) -> list[tuple[str, int]]:
-    """Count the verdicts of each word, most important first; words without any are left out."""
-    words = Counter(_NOT_APPLICABLE if each.is_for_other_platforms else each.verdict for each in verdicts)
-    return [(word, words[word]) for word in (*ORDER, _NOT_APPLICABLE) if words[word]]
+    """Count the verdicts by how they are shown, most important first; words without any are left out."""
+    words = Counter(map(shown_as, verdicts))
+    return [(word, words[word]) for word in (*ORDER, DEFECT, SWITCHED_OFF, NOT_APPLICABLE) if words[word]]
 
 
 def counted(count: float, noun: str) -> str:
     """Return `1 round` or `3 rounds`."""
     return f"1 {noun}" if count == 1 else f"{count:,.0f} {noun}s"
+
+
+def listed(words: Sequence[str], conjunction: str = "and") -> str:
+    """Return `a, b and c`."""
+    return f"{', '.join(words[:-1])} {conjunction} {words[-1]}" if words[1:] else "".join(words)
 
 
 def in_rounds(count: int, rounds: int) -> str:

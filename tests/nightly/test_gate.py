@@ -82,7 +82,7 @@ def test_the_page_states_what_was_recorded_and_each_shortfall(home, gate):
     assert result.word == "INCOMPLETE"
     assert {*result.unmet} == {"same-code", "same-values", "all-rounds", "full-load", "strict", "conformance-ran"}
     assert "no folder has conformance" in latest(home, "gate/log.txt")
-    for words in ("has 1 round at 10 requests", "commit fff0000", "replicaCount=7", "ZITADEL stand-in", "promised: 8"):
+    for words in ("has 1 round at 10 requests", "commit fff0000", "replicaCount=7", "ZITADEL stand-in", "limit 8"):
         assert words in latest(home)
         assert words in latest(home, "summary.md").replace("\\", "")
     assert "hunter2" not in latest(home)
@@ -257,7 +257,7 @@ def test_a_gate_on_the_stand_in_says_so_and_is_not_the_gate_on_zitadel(home, gat
     result = gate("1", (*SHORT, "--gate-zitadel=release"))
     assert "zitadel.program" in result.unmet[Criterion.SAME_VALUES]
     box = latest(home).partition('<div class="whole')[2].partition('<p class="since">')[0]
-    assert "Identity server: a stand-in, not ZITADEL. The chart is ours" in box
+    assert "Identity server: a stand-in, not ZITADEL. Helm chart" in box
     assert "a stand-in, not ZITADEL" in latest(home, "summary.md")
 
 
@@ -265,7 +265,7 @@ def test_the_answer_names_the_parts_if_their_identity_servers_differ(home):
     for part, stand_ins in (("gate", {}), ("local", {"ZITADEL": "ours"}), ("highest-load", {"ZITADEL": "ours"})):
         facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": "ZITADEL v4.19.2"}}
         nights.write(home / "1" / part / "step-1/run/run.json", facts)
-    chart = "The chart is ours, not the owner's."
+    chart = "Helm chart and failover scripts: those that come with BlinkChaos."
     assert page._tested(nights.Night(home / "1", None), ["gate", "local", "highest-load"]) == [
         f"Identity server: ZITADEL v4.19.2. {chart} (In gate.)",
         f"Identity server: a stand-in, not ZITADEL. {chart} (In local, highest-load.)",

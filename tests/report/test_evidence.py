@@ -117,7 +117,7 @@ def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
     kept, name = [killed()], "postgresql-primary-lag-kill"
     [warning] = about_lag(SETTINGS, kept, [])
-    assert warning.endswith(f"only without lag. To see what a crash can lose, run {name}.")
+    assert warning.endswith(f"can lose writes in a crash with lagging replicas; `{name}` tries that.")
     assert not [*about_lag(SETTINGS, kept, [name])]
     assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
     assert not [*about_lag(SETTINGS, [killed(write(-0.1, OLD))], [])]
@@ -126,4 +126,4 @@ def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writ
 @pytest.mark.parametrize(("kind", "lost", "warns"), [("plain", 0, True), ("plain", 1, False), ("confirmed", 0, False)])
 def test_plain_writes_beside_confirmed_ones_get_that_warning_too(kind, lost, warns):
     one = replace(killed(), only_confirmed=True, kinds_of_writes={kind: Tally(9, lost, None)})
-    assert ("only without lag" in "".join(about_lag(None, [one], []))) == warns
+    assert ("lagging replicas" in "".join(about_lag(None, [one], []))) == warns

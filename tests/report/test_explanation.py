@@ -12,7 +12,8 @@ from chaosblink.products.postgresql.waits import of_patroni
 from chaosblink.publish.outputs import render
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import traits
-from chaosblink.report.diagnosis.explanation import NOT_READ, PRICE, explained
+from chaosblink.report.diagnosis.causes import PRICE
+from chaosblink.report.diagnosis.explanation import NOT_READ, explained
 from chaosblink.report.overview import summary
 from chaosblink.report.rounds.figures import figures
 from chaosblink.report.terminal import markdown
@@ -41,10 +42,10 @@ def said(leader=9, fresh=25, pool=0, *, waits=(TTL, CHECKS), fault="kill", by="p
     return explained(downtimes([], [figures(recorded)])[0])[0]
 
 
-def test_each_stage_gets_its_seconds_its_setting_and_the_price():
+def test_each_stage_gets_its_seconds_and_its_setting_but_no_advice():
     assert said() == (
         "25 s without writes: 9 s until a standby led, then 16 s until the pooler followed. "
-        f"The key lasts 10 s (`ttl`). It checks every 30 s (`period`). {PRICE}"
+        "The key lasts 10 s (`ttl`). It checks every 30 s (`period`)."
     )
 
 
@@ -66,7 +67,6 @@ def test_a_setting_that_cannot_account_for_the_time_is_not_named(course):
     sentence = said(**{"waits": [TTL]} | course)
     assert "(unexplained), then" in sentence
     assert "ttl" not in sentence
-    assert PRICE not in sentence
 
 
 def test_a_proxy_is_not_blamed_for_more_than_its_checks_or_after_a_late_leader():
@@ -109,16 +109,18 @@ def test_a_recording_alone_gives_the_sentence_and_one_without_waits_still_opens(
     file.write_text(json.dumps(json.loads(file.read_text()) | {"waits": [asdict(wait)]}))
     page = render(run).read_text()
     assert "It &lt;b&gt;waits (<code>a&lt;b</code>)" in page
-    assert PRICE[:-1] in "".join(markdown(summary.read(run)))
+    assert PRICE[:-1] not in page + "".join(markdown(summary.read(run))), "a kept promise needs no advice"
 
 
 def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():
-    usual = said(leader=24, waits=of_patroni("{}"))
-    assert "(`ttl`). That must be at least 20 s, and at least `loop_wait` + 2 x `retry_timeout`, now 30 s." in usual
+    usual = [*of_patroni("{}")]
+    assert "(`ttl`)." in said(leader=24, waits=usual)
+    limit = "That must be at least 20 s, and at least `loop_wait` + 2 x `retry_timeout`, now 30 s"
+    assert any(limit in wait.limit for wait in usual)
     for ttl in (10, 20):
         sentence = said(leader=19, fresh=19, waits=of_patroni(json.dumps({"ttl": ttl, "loop_wait": 2})))
         assert "Patroni waits up to 20 s for its leader." in sentence
-        assert PRICE not in sentence
+        assert "ttl" not in sentence
 
 
 @pytest.mark.parametrize(

@@ -31,7 +31,7 @@ from tests.support.advice import advice_on
 from tests.support.recordings.evidence import SETTINGS
 from tests.support.recordings.red_run import FAULT, printed
 from tests.support.recordings.served import after_a_kill
-from tests.support.rendered_page import read
+from tests.support.rendered_page import first_page, read
 from tests.support.synthetic_history import SECOND, T0, a_round, around
 from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
@@ -123,7 +123,7 @@ def run(tmp_path_factory):
 def outputs(run, capsys):
     """The terminal, the first page and summary.md."""
     print_table(run)
-    page = read(run / "index.html").text.partition("BlinkChaos release report")[2].partition("Signature")[0]
+    page = first_page(run / "index.html")
     job = (run / "summary.md").read_text().replace("\\", "")
     return [" ".join(text.split()) for text in (capsys.readouterr().out, page, job)]
 
@@ -141,7 +141,7 @@ def test_the_facts_are_stored_beside_the_reason(run):
 
 def test_a_checker_may_return_only_a_sentence(run, outputs):
     assert verdict_on(run, "fault-is-gone")["why"] == "round 1: a {lock} is left"
-    assert all("a {lock} is left" in text for text in (outputs[0], outputs[2], read(run / "index.html").text))
+    assert all("a {lock} is left" in text for text in outputs)
 
 
 def test_every_count_agrees_wherever_it_appears(run, outputs):
@@ -151,20 +151,20 @@ def test_every_count_agrees_wherever_it_appears(run, outputs):
     for text in outputs:
         assert f"{kept} of {len(promises)} promises kept, {len(promises) - kept} broken" in text
         assert "1 of 1 failover tests passed" in text
-    assert re.findall(r"✗ (\d+ of \d+)", outputs[1]) == [f"{kept} of {len(promises)}"]
+    assert re.findall(r"✗ (\d+) broken", outputs[1]) == [str(len(promises) - kept)]
     assert f"✓ {kept} kept" in read(run / "index.html").text.partition("Every fault in detail")[2]
 
 
 def test_every_time_agrees_wherever_it_appears(run, outputs):
     ms = verdict_on(run, "postgresql-writes-back")["measured"]["max"]
     for text in outputs:
-        said = re.findall(r"writes were down for ([\d.]+ s)|([\d.]+ s) without writes", text)
+        said = re.findall(r"[Ww]rites were down for ([\d.]+ s)|([\d.]+ s) without writes", text)
         assert len(said) > 1
         assert {*map("".join, said)} == {seconds(ms)}
     cells = (
         f"{seconds(ms)[:-2]} > 12 s",
-        f"{seconds(ms)} promised: 12 s",
-        f"| **{seconds(ms)}**<br><sub>promised: 12 s</sub> |",
+        f"{seconds(ms)} limit 12 s",
+        f"| **{seconds(ms)}**<br><sub>limit 12 s</sub> |",
     )
     assert all(cell in text for cell, text in zip(cells, outputs, strict=True))
     assert f"max {ms:,.0f} ms" in (run / "junit.xml").read_text()
@@ -172,9 +172,10 @@ def test_every_time_agrees_wherever_it_appears(run, outputs):
 
 def test_a_test_that_should_have_run_is_named_and_one_for_other_platforms_is_only_counted(outputs):
     for text in outputs:
-        assert "1 of 1 conformance tests passed, 1 not run, 1 not for this platform" in text
-        assert "Not run (no such thing): It plays" in text
+        assert "1 of 1 conformance tests passed, 1 not run;" in text
+        assert 'Not run: "It plays". Reason: no such thing.' in text
         assert "Pods spread" not in text
+    assert all("1 test does not apply here." in text for text in outputs[1:])
 
 
 @pytest.mark.parametrize(("verdict", "quotes"), [("pass", False), ("fail", True)])

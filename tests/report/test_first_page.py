@@ -158,12 +158,12 @@ def run(tmp_path_factory):
         "13.1 s",
         "plain writes: 1 of",
         "with WAIT: not tested",
-        "the owner's charts do not have them",
+        "failover scripts: those that come with BlinkChaos",
     ],
 )
 def test_page_terminal_and_job_page_say_the_same(run, said, monkeypatch):
     monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
-    page = read(run / "index.html").text.partition("Every promise")[0]
+    page = read(run / "index.html").text
     terminal = io.StringIO()
     print_summary(summary.read(run), Console(file=terminal, width=200))
     for text in (page, terminal.getvalue(), " ".join(markdown(summary.read(run))).replace("\\", "")):
@@ -261,13 +261,16 @@ def test_a_run_of_blinkchamber_names_its_identity_server(tmp_path, stand_ins, ve
     facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": version}}
     (tmp_path / "run.json").write_text(json.dumps(facts))
     said = conditions.words(read_run(tmp_path))["tested"]
-    assert said == f"Identity server: {named}. The chart is ours, not the owner's."
+    assert said == f"Identity server: {named}. Helm chart and failover scripts: those that come with BlinkChaos."
 
 
-def test_the_identity_server_stands_right_below_the_verdict(run, capsys):
+def test_the_identity_server_is_named_once_among_what_was_tested(run, capsys):
     said = "Identity server: a stand-in, not ZITADEL"
-    assert said in (run / "index.html").read_text().partition('<div class="whole')[2].partition("</div>")[0]
-    assert "a stand-in, not ZITADEL" in (run / "summary.md").read_text().splitlines()[2]
+    page = (run / "index.html").read_text().partition("<main>")[0]
+    assert said in page.partition("What was tested?")[2].partition("</section>")[0]
+    job = (run / "summary.md").read_text().replace("\\", "")
+    assert job.partition("What was tested?")[2].lstrip().startswith(f"**{said}")
+    assert page.count("ZITADEL") == job.count("ZITADEL") == 1
     print_summary(summary.read(run))
     assert said in "".join(capsys.readouterr().out.splitlines()[:3])
 

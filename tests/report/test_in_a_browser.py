@@ -8,7 +8,9 @@ import json
 import os
 import re
 import shutil
+import statistics
 import subprocess
+import zlib
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
@@ -20,8 +22,13 @@ from chaosblink.judgement import kinds
 from chaosblink.publish.earlier import Earlier
 from chaosblink.publish.outputs import mirror, publish, render
 from chaosblink.publish.snapshots import snapshot_of
+from chaosblink.recording import verdicts
+from chaosblink.recording.files import CONFORMANCE
+from chaosblink.recording.verdicts import PASS, SUITES, Verdict
 from chaosblink.recording.waivers import Waiver
+from chaosblink.report.overview.first_page import FAULTS
 from chaosblink.report.overview.summary import read
+from chaosblink.report.page import write_page
 from chaosblink.report.wording import title
 from chaosblink.signoff.signature import Decision
 from chaosblink.system.locations import EXPERIMENTS
@@ -32,6 +39,12 @@ pytestmark = pytest.mark.skipif(
     not BROWSER, reason="no chromium is installed here (scripts/install-packages.sh chromium)"
 )
 QUIET = "--headless=new --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-sync"
+LONG = "W" * 5000
+A4_WIDTH = 688
+"""Pixels between the margins."""
+PHONE = "700px"
+"""Below this width, a screen gets the layout for phones."""
+POINTS_PER_PIXEL, DOTS_PER_PIXEL = 72 / 96, 300 / 96
 
 PROBE = """
 <script>
@@ -57,6 +70,11 @@ addEventListener("load", () => {
   const told = {
     width: [document.documentElement.scrollWidth, innerWidth],
     cut: [...document.querySelectorAll(".scroll")].filter((box) => box.scrollWidth > box.clientWidth).length,
+    beyond: [...document.querySelectorAll("header *, .answers *")]
+      .filter((element) => shown(element) && element.getBoundingClientRect().right > innerWidth).length,
+    smallest: Math.min(...[...document.body.querySelectorAll(":not(svg, svg *, script)")]
+      .filter((element) => shown(element) && hasText(element))
+      .map((element) => parseFloat(getComputedStyle(element).fontSize))),
     charts: [...document.querySelectorAll("svg")].filter(shown).map(size),
     pale: [...document.body.querySelectorAll(":not(svg, svg *, script)")]
       .filter((element) => shown(element) && hasText(element) && contrast(element) < 4.5)
@@ -139,25 +157,79 @@ def test_a_fault_on_the_first_page_leads_to_its_open_details(run: Path) -> None:
         assert len(re.findall(r'<details class="fold experiment" open', shown)) == opened
 
 
-@pytest.mark.parametrize(("broken", "waived"), [(0, 0), (20, 8)])
+def _with_six_faults(folder: Path, template: str, **values: Any) -> Path:
+    """Show two faults twice, in place of the hand-overs that a synthetic run lacks."""
+    for faults in (values["experiments"], values["first"]["faults"]):
+        faults += faults[:2]
+    return write_page(folder, template, **values)
+
+
+@pytest.fixture(scope="module")
+def default_run(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A green run of the default experiments, with as many tests as BlinkChamber has. One has a very long name."""
+    folder = build(tmp_path_factory.mktemp("default"))
+    names = [LONG, *(f"Server {number} answers" for number in range(700))]
+    tests = [Verdict.without_figures(SUITES, name, name, PASS, "") for name in names]
+    verdicts.write(folder / CONFORMANCE, (replace(each, component=f"{len(each.promise) % 9}") for each in tests))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("chaosblink.publish.outputs.write_page", _with_six_faults)
+        publish(folder)
+    assert read(folder).verdict == "KEPT"
+    return folder
+
+
+def _printed(text: str, folder: Path) -> tuple[int, float]:
+    """Return the sheets of a page, and how far the browser shrank it to fit their width."""
+    page, pdf = folder / "printed.html", folder / "printed.pdf"
+    page.write_text(text, encoding="utf-8")
+    _browse(page, f"--print-to-pdf={pdf}")
+    content = pdf.read_bytes()
+    streams = re.findall(rb"/FlateDecode\n/Length \d+>> stream\n(.*?)\nendstream", content, re.DOTALL)
+    scales = re.findall(rb"(?m)^([\d.]+) 0 0 \1 [-\d. ]+ cm$", b"".join(map(zlib.decompress, streams)))
+    return len(re.findall(rb"/Type /Page\b", content)), statistics.mode(map(float, scales)) / DOTS_PER_PIXEL
+
+
+def _first_page(text: str) -> str:
+    return re.sub(r"<main>.*</footer>", "", text, flags=re.DOTALL)
+
+
 @pytest.mark.long
-def test_the_summary_fits_on_two_printed_pages_before_the_details(
-    run: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, broken: int, waived: int
+def test_a_default_report_prints_on_ten_sheets_and_its_decision_on_the_first(default_run: Path, tmp_path: Path) -> None:
+    text = (default_run / "index.html").read_text(encoding="utf-8")
+    sheets, scale = _printed(text, tmp_path)
+    assert sheets <= 10
+    assert scale == pytest.approx(1, abs=0.01)
+    assert _printed(_first_page(text), tmp_path)[0] == 1
+    on_paper = _measured(re.sub(r"@media (.*, )?print", "@media all", text.replace(PHONE, "0px")), tmp_path, A4_WIDTH)
+    assert on_paper["width"] == [A4_WIDTH, A4_WIDTH]
+    assert on_paper["smallest"] * POINTS_PER_PIXEL >= 7.5
+
+
+@pytest.mark.parametrize("width", [360, 720, 768, 820, 1280])
+@pytest.mark.long
+def test_no_text_widens_the_page(default_run: Path, tmp_path: Path, width: int) -> None:
+    """Every name, sentence and cell of the page gets 5,000 characters without a space."""
+    text = (default_run / "index.html").read_text(encoding="utf-8")
+    for name in ("The Vault leader is killed", "Server 7 answers", "BlinkChamber", "PostgreSQL", "vault-0", "--seed"):
+        assert name in text
+        text = re.sub(rf"(<svg.*?</svg>)|{name}", lambda found: found[1] or LONG, text, flags=re.DOTALL)
+    told = _measured(text, tmp_path, width)
+    assert (told["width"], told["beyond"]) == ([width, width], 0)
+
+
+@pytest.mark.long
+def test_the_signed_decision_on_a_long_red_run_fits_on_the_first_sheet(
+    run: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With a baseline, a signature, and a fault for every experiment that exists."""
+    """With a baseline, a signature, and a broken fault for every experiment that exists."""
     summary = read(run)
-    titles = [title(file.stem) for file in kinds.files_in(EXPERIMENTS).values()]
-    faults = [replace(summary.faults[0], title=each) for each in titles]
-    faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
+    faults = [replace(summary.faults[0], title=title(file.stem)) for file in kinds.files_in(EXPERIMENTS).values()]
     monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: replace(summary, faults=faults))
-    monkeypatch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
-    waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * waived
+    waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * 8
     decision = Decision(
         "release@example.org", "SHA256:" + "x" * 43, "2026-01-02T00:00:00+00:00", True, waivers, "x " * 150
     )
-    page = render(mirror(run, tmp_path), decision=decision)
-    text = page.read_text(encoding="utf-8")
-    assert text.count('data-label="Promises kept"') == len(titles), "the other faults follow in the details"
-    page.write_text(re.sub(r"<main>.*</main>", "", text, flags=re.DOTALL), "utf-8")
-    _browse(page, f"--print-to-pdf={tmp_path / 'first.pdf'}")
-    assert 1 <= len(re.findall(rb"/Type /Page\b", (tmp_path / "first.pdf").read_bytes())) <= 2
+    text = render(mirror(run, tmp_path), decision=decision).read_text(encoding="utf-8")
+    assert text.count('data-label="Promises"') == len(faults), "the other faults follow in the details"
+    assert _first_page(text).count('data-label="Promises"') == FAULTS
+    assert _printed(_first_page(text).partition('<div class="answers">')[0], tmp_path)[0] == 1

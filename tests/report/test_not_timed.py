@@ -26,6 +26,7 @@ from chaosblink.report.overview.summary import _timed_again, read
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.signature import Decision
+from tests.support.rendered_page import first_page
 from tests.support.synthetic_run import build
 from tests.support.synthetic_scenarios import SECOND
 from tests.support.verdicts import a_verdict
@@ -59,8 +60,8 @@ def test_it_appears_on_the_first_page_and_is_not_counted_as_kept(
     assert "work took 2.9 times as long" in fault.broken[0].why
     print_table(late)
     told = capsys.readouterr().out
-    assert "NOT TIMED HERE: A Redis set accepts writes again within 6 s" in " ".join(told.split())
-    assert "not timed here: A Redis set accepts writes again" in (late / "index.html").read_text()
+    assert 'NOT TIMED HERE: the promise "A Redis set accepts writes again within 6 s' in " ".join(told.split())
+    assert 'Not timed here: the promise "A Redis set accepts writes again' in first_page(late / "index.html")
 
 
 def test_it_is_no_pass_in_the_exit_code_or_in_ci(late: Path) -> None:

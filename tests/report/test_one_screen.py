@@ -14,7 +14,7 @@ from chaosblink.report.diagnosis.broken import Broken
 from chaosblink.report.overview import summary
 from chaosblink.report.terminal import print_summary
 from tests.support.answers import logins
-from tests.support.rendered_page import read
+from tests.support.rendered_page import first_page
 from tests.support.synthetic_history import a_round
 from tests.support.synthetic_run import build
 
@@ -36,7 +36,7 @@ def shown(run, tmp_path, monkeypatch, capsys):
         monkeypatch.setattr("chaosblink.publish.outputs.summary_of", lambda *_: changed)
         print_summary(changed)
         page = render(mirror(run, tmp_path))
-        first = read(page).text.partition("Signature")[0]
+        first = first_page(page)
         return capsys.readouterr().out, first, page.with_name("summary.md").read_text().replace("\\", "")
 
     return show
@@ -78,7 +78,7 @@ def test_a_load_is_stated_for_the_faults_and_the_paths_that_had_it():
     paths = {"http-orders/write": {"interval_ms": 100}}
     busy = replace(a_round([], []), experiment="a", settings={"load": "20 requests a second", "paths": paths})
     calm = replace(busy, experiment="b", settings={"load": "1 user"})
-    assert stated_load.of_run([(busy, Counter({"in": 9})), (calm, Counter())]) == (
-        "The load was 20 requests a second in a. Of 9 arriving people, 0 never got in. "
-        "Each second, orders got 10 requests. The load was 1 user in b."
+    assert stated_load.of_run([busy, calm]) == (
+        "The load was 20 requests a second in a. Each second, orders got 10 requests. The load was 1 user in b."
     )
+    assert stated_load.of_people([Counter({"in": 9}), Counter()]) == "Of 9 people who came to log in, all got in."

@@ -1,11 +1,13 @@
 """A failure says what happened, why, and what to do; the table shows what people felt."""
 
+import re
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from chaosblink.judgement.checkers.facts import Errors, Fact, What
+from chaosblink.recording.verdicts import StoredFact
 from chaosblink.report.cells import Cell, with_loss
 from chaosblink.report.console import RunBar
 from chaosblink.report.diagnosis.broken import Broken
@@ -34,8 +36,9 @@ def test_one_loss_is_one_finding_and_its_ids_need_verbose(monkeypatch):
     fault = {"verdict": "fail", "broken": broken, "diagnoses": diagnose(SETTINGS, judged, rounds)}
     lines = printed(**fault)
     assert [line for line in lines[1:] if "BROKEN" in line] == ["BROKEN  cut: 2 acknowledged writes were lost"]
-    assert lines[4] == f"  {OLD} kept acknowledging writes for 3 s after the fault hit it."
-    assert lines[5].startswith("  Why: PostgreSQL probably lost writes because commits wait for no standby")
+    assert re.findall(r"(?m)^  (\w+):", "\n".join(lines))[:3] == ["Why", "Fix", "Seen"]
+    assert f"  Seen: {OLD} kept acknowledging writes for 3 s after the fault hit it." in lines
+    assert lines[4].startswith("  Why: PostgreSQL probably lost writes because commits wait for no standby")
     assert "  Also broken: reads were stale; transactions were not serializable" in lines
     assert AN_ID not in str(lines)
     monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
@@ -125,6 +128,17 @@ def test_logins_do_not_get_the_time_of_writes_that_share_their_promise():
     broken = failed("each_outage", figure=1900, bound=15_000, paths=["postgresql/fresh", "login"])
     answer = answers.logins([replace(broken, verdict="pass")], [a_round()])
     assert (answer.figure, answer.remarks) == ("none", ["logins down at a time: 0 s (limit 15 s)"])
+
+
+def test_a_timeout_that_alone_exceeds_the_limit_is_named_even_without_recorded_waits():
+    late = failed("outage", figure=12_200, bound=8000, paths=["postgresql/fresh"])
+    late = replace(late, facts=[StoredFact(round=1, what="fixed_wait", ms=9000, text="")])
+    one = after_a_kill(1)
+    [diagnosis] = diagnose({one.recorded.component: {"dead-after-ms": "9000", "quorum": "2"}}, [late], [one])
+    why, fix, *_ = diagnosis.lines()
+    assert why == ("Why", "With the servers' timeouts, any failover takes at least 9 s.")
+    assert fix[1].startswith("Lower `dead-after-ms`.")
+    assert "No setting" not in str(diagnosis.lines())
 
 
 def test_the_time_left_follows_the_pace_of_the_finished_rounds():

@@ -17,7 +17,7 @@ from chaosblink.publish.outputs import publish, render, writable
 from chaosblink.report.junit import junit
 from chaosblink.report.verdict_view import scale
 from chaosblink.report.wording import NO_FIGURE, amount
-from tests.support.rendered_page import read
+from tests.support.rendered_page import first_page, read
 from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
 
@@ -105,7 +105,8 @@ def test_every_link_stays_on_the_page_since_it_is_mailed_alone(name: str, reques
 def test_a_broken_run_says_so_first_and_how_to_repeat_it(slow: Path) -> None:
     page = read(slow / "index.html")
     failed = next(verdict for verdict in verdicts_of(slow) if verdict["verdict"] == "fail")
-    assert page.text.index("BROKEN") < page.text.index(failed["sentence"]) < page.text.index("Every promise")
+    assert re.search("BROKEN No: .* Writes were down for", first_page(slow / "index.html"))
+    assert failed["sentence"] in page.text
     assert failed["reproduce"] in page.text
     assert "round-01" in page.text, "where the evidence lies is text"
     folds = [attributes for tag, attributes in page.elements if attributes.get("class") == "fold"]

@@ -33,7 +33,7 @@ from tests.support.synthetic_run import build
 from tests.support.verdicts import a_verdict
 
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"
-STAND_IN = "Identity server: a stand-in, not ZITADEL. The chart is ours, not the owner's."
+STAND_IN = "Identity server: a stand-in, not ZITADEL. Helm chart and failover scripts: those that come with BlinkChaos."
 
 
 def test_a_signed_run_verifies_anywhere_and_shows_its_decision(runs, keys):

@@ -23,7 +23,7 @@ def only(run, promise, **changes):
 
 def test_other_promises_hide_no_wrong_data(runs):
     said = call(1, "report", runs / "broken", "--promises", only(runs / "broken", "fault-bites"), "--verbose")
-    assert "BROKEN: No acknowledged write is lost" in said
+    assert 'BROKEN: the promise "No acknowledged write is lost' in said
 
 
 def test_other_promises_spare_no_waiver(runs, keys):

@@ -42,3 +42,10 @@ def read(path: Path) -> Page:
     page = Page()
     page.feed(path.read_text(encoding="utf-8"))
     return page
+
+
+def first_page(path: Path) -> str:
+    """Return the text of a report that comes before its details."""
+    page = Page()
+    page.feed(path.read_text(encoding="utf-8").partition("<body>")[2].partition("<main>")[0])
+    return page.text

@@ -8,7 +8,7 @@ from itertools import groupby
 
 from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.judgement.impact.single_points import CHECKER
-from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, ORDER, TESTS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import FAIL, NOT_KEPT, NOT_RUN, NOT_TIMED, ORDER, SUITES, TESTS, UNKNOWN, Verdict
 from chaosblink.report.wording import amount, sentence
 
 
@@ -30,6 +30,12 @@ class Broken:
     """Whether it is a broken promise about data. Those are listed first, and never left out."""
     told: str = ""
     """The reason in plain words; empty unless it is about rounds."""
+
+    @property
+    def quoted(self) -> str:
+        """Its sentence as a quotation. On its own, the sentence would read as if it had come true."""
+        noun = {SUITES: "test", "": "condition"}.get(self.experiment, "promise")
+        return f'the {noun} "{self.sentence}"'
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:

@@ -15,14 +15,14 @@ from typing import Any
 from chaosblink.components.advice import Likely
 from chaosblink.history import LOCUST
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, names, seconds
 from chaosblink.judgement.impact.downtime import Downtime, downtimes
 from chaosblink.judgement.impact.single_points import CHECKER
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.diagnosis import application, clues, harms
-from chaosblink.report.diagnosis.explanation import PRICE, OutageStage, divided, explained
+from chaosblink.report.diagnosis.explanation import OutageStage, divided, explained
 from chaosblink.report.diagnosis.likely_settings import advice_for, deciding_rounds
 from chaosblink.report.rounds.figures import RoundFigures
 
@@ -31,6 +31,7 @@ _IN_HEADLINE = (
     *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
 """The facts that add nothing to the headline."""
+PRICE = "Shorter timeouts make false failovers more likely."
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,16 +56,11 @@ class Diagnosis:
     """Those of its fault's `likely_settings` that `causes` and `fixes` repeat."""
 
     def lines(self) -> list[tuple[str, str]]:
-        """Return the labels and texts below the headline."""
-        labelled = {
-            "": " ".join(self.happened),
-            "Why": " ".join(self.causes),
-            "Log": self.logged,
-            "Fix": " ".join(self.fixes),
-            "Next": "" if self.fixes else self.next_step,
-            "Or": self.alternative,
-            "Also broken": "; ".join(self.also),
-        }
+        """Return the labels and texts below the headline. A known cause and its cure come first."""
+        seen = {"Seen" if self.causes else "": " ".join(self.happened), "Log": self.logged}
+        cure = {"Fix": " ".join(self.fixes), "Next": "" if self.fixes else self.next_step, "Or": self.alternative}
+        labelled = {"Why": " ".join(self.causes)} | cure | seen if self.causes else seen | cure
+        labelled["Also broken"] = "; ".join(self.also)
         return [(label, text) for label, text in labelled.items() if text]
 
 
@@ -82,6 +78,7 @@ def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundF
         diagnosis = explain(broken[0], one, downtimes(verdicts, [one])[0])
         if checkers is harms.SERVICE:
             diagnosis = _with_dead_servers(_with_other_clients(diagnosis, broken[0], verdicts, one), one)
+            diagnosis = _with_fixed_wait(diagnosis, broken[0], one, settings)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         likely = advice_for(settings, broken, rounds)
         advice = [each.parts if isinstance(each, Likely) else _cause_and_fix(each) for each in likely]
@@ -227,7 +224,7 @@ _TOPICS = (
 
 def _reason(broken: Verdict, one: RoundFigures) -> list[str]:
     facts = [fact for fact in broken.facts if fact.round == one.recorded.number]
-    news = [fact.text for fact in facts if not fact.is_about(*_IN_HEADLINE)]
+    news = [fact.text for fact in facts if not fact.is_about(*_IN_HEADLINE, What.FIXED_WAIT)]
     return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
 
 
@@ -253,9 +250,25 @@ def _failed_requests(broken: Verdict, one: RoundFigures, stages: Sequence[Outage
 def _shorter_waits(stages: Sequence[OutageStage]) -> Iterator[str]:
     """Yield the advice to lower the settings that account for the longest stage, if any do."""
     if (longest := max(stages, key=lambda each: each.ms, default=None)) and longest.settings:
-        yield f"Lower {' or '.join(f'`{name}`' for name in longest.settings)}."
-        yield from [f"{longest.limit}."] if longest.limit else []
-        yield PRICE
+        yield from _lower(longest.settings, longest.limit)
+
+
+def _lower(settings: Sequence[str], limit: str = "") -> list[str]:
+    named = " or ".join(f"`{name}`" for name in settings) or "those timeouts"
+    return [f"Lower {named}.", *([f"{limit}."] if limit else []), PRICE]
+
+
+def _with_fixed_wait(diagnosis: Diagnosis, broken: Verdict, one: RoundFigures, settings: Any) -> Diagnosis:
+    """Name a timeout that alone exceeds the limit, unless it already accounts for a stage."""
+    least_ms = max((fact.ms or 0 for fact in broken.facts_about(What.FIXED_WAIT)), default=0)
+    if not least_ms or PRICE in diagnosis.fixes:
+        return diagnosis
+    timeouts = [name for wait in one.course.waits if wait.least_ms == least_ms for name in wait.settings]
+    own = settings.get(one.recorded.component) if isinstance(settings, dict) else None
+    if not timeouts and isinstance(own, dict):  # earlier releases recorded no waits
+        timeouts = [name for name, value in own.items() if value == f"{least_ms:.0f}"]
+    cause = f"With the servers' timeouts, any failover takes at least {seconds(least_ms)}."
+    return replace(diagnosis, causes=[cause, *diagnosis.causes], fixes=[*diagnosis.fixes, *_lower(timeouts)])
 
 
 def _where_to_look(one: RoundFigures, stages: Sequence[OutageStage], is_single_point: bool) -> str:

@@ -21,7 +21,6 @@ CLIENTS, FAULT, OTHER = "clients", "fault", "other"
 """The stages without a `Wait`: the clients' pools or the application, the fault's own length, and all the rest."""
 SHORTEST_MS = 150.0
 """A shorter stage counts to the one before it, because the probers are hardly more precise."""
-PRICE = "Shorter timeouts make false failovers more likely."
 _RETURNING = "to recover from it"
 NOT_READ = "The failover's settings could not be read."
 
@@ -47,7 +46,7 @@ class OutageStage:
 
 
 def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]:
-    """Return the sentence about the worst round, and its stages; nothing if writes never stopped."""
+    """Return the sentence about the worst round, and its stages; nothing if writes never stopped. It has no advice."""
     worst = downtime.worst
     if worst is None or not worst.ms or worst.round.maintenance:
         return "", []
@@ -56,9 +55,7 @@ def explained(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageStage]]
         return f"{_total(worst)}, from several faults in a row; they are not divided into stages.", []
     stages = [_with_cause(each, course) for each in _stages(worst)]
     sentences = [divided(worst, stages)]
-    sentences += [f"{part}." for each in stages for part in (each.cause + _names(each.settings), each.limit) if part]
-    if any(each.settings for each in stages):
-        sentences.append(PRICE)
+    sentences += [f"{each.cause}{_names(each.settings)}." for each in stages if each.cause]
     if any(each.unexplained and each.stage == LEADER for each in stages) and not _waits(course, LEADER):
         sentences += [] if course.planned else [NOT_READ]
     client, ms = course.slowest_stock_client

@@ -70,6 +70,8 @@ class FaultRow:
     """How often our probers wrote to the store, as a sentence."""
     diagnoses: list[Diagnosis] = field(default_factory=list)
     """What happened, why, and what to do, for the broken promises about data, service and redundancy."""
+    untried: list[str] = field(default_factory=list)
+    """What a harsher form of this fault could do, if the run did not try that."""
 
 
 def fault_row(
@@ -88,7 +90,6 @@ def fault_row(
     about_data = [each.promise for each in promised if checker(each.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
     settings, ran = run.facts.get("settings"), {row.experiment for row in verdicts if row.verdict != NOT_RUN}
-    reach = [*about_lag(settings, hit, ran), *about_blip(hit), *about_disk(hit)]
     return FaultRow(
         experiment=experiment.name,
         title=experiment.title,
@@ -108,11 +109,12 @@ def fault_row(
         explanation=explanation,
         spent=spent,
         evidence=evidence_of(promised, hit),
-        likely_settings=[*map(str, advice_for(settings, promised, hit)), *reach],
+        likely_settings=[*map(str, advice_for(settings, promised, hit)), *about_blip(hit), *about_disk(hit)],
         applications=[application_row(each, stated_load.rate(each.path, recorded)) for each in impact.applications],
         clues=quoted + _about_missing_server(promised, hit),
         load=stated_load.of_store([one.recorded for one in hit]),
         diagnoses=diagnose(settings, promised, hit),
+        untried=[*about_lag(settings, hit, ran)],
     )
 
 
@@ -159,17 +161,16 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
     recorded, course = rounds[0].recorded, rounds[0].course
     own = settings.get(recorded.led) if isinstance(settings, dict) else None
     plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
-    if plain and all(each.lost == 0 for each in plain):
-        warning = 'For plain writes, "none lost" holds only without lag'
-    elif isinstance(own, dict) and own.get("replication") == "asynchronous" and not rounds[0].only_confirmed:
-        warning = 'Replication is asynchronous, so "none lost" holds only without lag'
-    else:
+    is_asynchronous = isinstance(own, dict) and own.get("replication") == "asynchronous"
+    if not ((plain and all(each.lost == 0 for each in plain)) or (is_asynchronous and not rounds[0].only_confirmed)):
         return
-    name = f"{recorded.led}-{class_of(recorded.led).leading}-lag-kill"
+    server = class_of(recorded.led)
+    warning = f"{server.title or recorded.led} can lose writes in a crash with lagging replicas"
+    name = f"{recorded.led}-{server.leading}-lag-kill"
     if ENDPOINT in recorded.proof:
         yield f"{warning}, which cannot be tried through an endpoint."
     elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
-        yield f"{warning}. To see what a crash can lose, run {name}."
+        yield f"{warning}; `{name}` tries that."
 
 
 def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
@@ -181,9 +182,9 @@ def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     names = dict.fromkeys(name for wait in rounds[0].course.waits if wait.stage == LEADER for name in wait.settings)
     timeout = f"timeout ({', '.join(names)})" if names else "timeout"
     if any(one.course.leader and not one.course.restarted for one in rounds):
-        lesson = f" and was replaced. A longer {timeout} avoids that, but prolongs a real outage."
+        lesson = f", and was replaced when its {timeout} ran out."
     else:
-        lesson = f". A {timeout} below that would turn such a stall into a failover."
+        lesson = f", and was not replaced: its {timeout} did not run out."
     yield f"The leader stood still for up to {longest}{lesson}"
 
 

@@ -31,7 +31,9 @@ class Scope:
     warnings: list[str] = field(default_factory=list)
     """One for each rule that fails, and was not seen to hold before the faults."""
     limits: list[str] = field(default_factory=list)
-    """The experiments that were left out, whose writes were timed, and the amount of data."""
+    """The experiments that were left out, and whose writes were timed."""
+    sizes: list[str] = field(default_factory=list)
+    """The amount of data."""
     rules: list[str] = field(default_factory=list)
     """How many rules were applied, and why the others were not."""
 
@@ -40,10 +42,11 @@ def of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope
     """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
     every = [reading for each in rounds if (reading := each.readiness)]
     vanished = [line for each in rounds for line in _vanished(each)]
-    limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
+    limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds)]
     if any(each.deletes_data for each in every):
         limits.append("With --deletes-data, only our own writes were looked for.")
-    return Scope(vanished, _warnings(every, failed), limits, list(_about_rules(every)))
+    sizes = [*_sizes(every, SHARDS in run.facts)]
+    return Scope(vanished, _warnings(every, failed), limits, sizes, list(_about_rules(every)))
 
 
 def _vanished(recorded: Round) -> Iterator[str]:

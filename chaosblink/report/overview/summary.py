@@ -15,7 +15,8 @@ from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, Verdict
 from chaosblink.report import conditions, outcome_words, stated_load
 from chaosblink.report.diagnosis.broken import Broken, is_skipped_test, not_kept, reasons
-from chaosblink.report.overview import scope
+from chaosblink.report.overview import coverage, scope
+from chaosblink.report.overview.coverage import Coverage
 from chaosblink.report.overview.fault_row import FaultRow, lost_data
 from chaosblink.report.overview.judged_run import JudgedRun, judged_run
 from chaosblink.report.overview.scope import Scope
@@ -66,7 +67,7 @@ class Summary:
     """What to do next if the run is INCONCLUSIVE."""
     single_points: SinglePoints = field(default_factory=SinglePoints)
     load: str = ""
-    """The offered load, and how many arriving people could not log in."""
+    """The offered load."""
     exit_code: int | None = None
     """None in the summary of an earlier release."""
     notes: list[str] = field(default_factory=list)
@@ -78,6 +79,12 @@ class Summary:
     scope: Scope = field(default_factory=Scope)
     tested: str = ""
     """What the verdict is about, if a reader could take it for something else."""
+    versions: list[str] = field(default_factory=list)
+    people: str = ""
+    """How many of the people who came to log in got in."""
+    sent: str = ""
+    """The load that was really sent."""
+    coverage: Coverage = field(default_factory=Coverage)
 
 
 def summarise(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> Summary:
@@ -110,7 +117,11 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         tested=conditions.tested(run.facts),
         rates=conditions.rates(run),
-        load=stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
+        load=stated_load.of_run([one.recorded for one in every]),
+        people=stated_load.of_people(one.people for one in every),
+        sent=stated_load.really_sent([one.sent for one in every]),
+        versions=conditions.versions(run),
+        coverage=_coverage(judged),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
@@ -121,6 +132,12 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         scope=scope.of(run, [one.recorded for one in every], [row.promise for row in verdicts if row.verdict == FAIL]),
         single_points=single_points(judged.promised, experiments),
     )
+
+
+def _coverage(judged: JudgedRun) -> Coverage:
+    rounds = [(one, judged.faults[each.name].verdict) for each in judged.experiments for one in each.rounds]
+    is_maintenance = any(one.maintenance for one, _ in rounds)
+    return coverage.of(judged.run, [(one.recorded, word) for one, word in rounds], judged.verdicts, is_maintenance)
 
 
 def headline(summary: Summary) -> list[str]:

@@ -1,4 +1,7 @@
-"""Decides what the first page says, and in which order. The terminal, the page and summary.md only lay it out."""
+"""Decides what the first page says, and in which order. The terminal, the page and summary.md only lay it out.
+
+It answers four questions: may I release this, what was tested, what did users notice, and what was not tried.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +11,10 @@ from typing import NamedTuple
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, UNKNOWN
 from chaosblink.report.cells import NOT_MEASURED, Cell
-from chaosblink.report.diagnosis.broken import Broken
+from chaosblink.report.diagnosis.broken import Broken, alike
 from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.summary import Summary
+from chaosblink.report.wording import WORDS, counted, cut, listed
 
 HEADINGS = {
     "writes": "Time without writes",
@@ -18,10 +22,15 @@ HEADINGS = {
     "slowest": "Slowest login",
     "data": "Data lost",
 }
-AGAIN = "Rounds that were repeated"
 LEFT = "Left on your systems"
-_MOST = 3
-"""The most repeated rounds that the first page lists."""
+_ANSWERS = {
+    "BROKEN": "No: not every promise was kept. Fix what is broken, and run again.",
+    "UNKNOWN": "Not yet: evidence is missing, so this run cannot show that it is safe.",
+    "INCONCLUSIVE": "Not yet: the test machine was too slow or too busy to tell.",
+}
+"""By the verdict on a run that has failed."""
+_LONGEST = 300
+"""Characters of a reason, or of a list of names."""
 
 
 class Note(NamedTuple):
@@ -56,9 +65,23 @@ def lines(fault: FaultRow) -> Iterator[Line]:
 
 
 def cell(answer: Cell) -> tuple[str, str]:
-    """Return a cell's figure, and its limit."""
-    terms = answer.limit if answer.is_unlimited else answer.promised and f"promised: {answer.promised}"
-    return answer.figure or answer.measured, terms
+    """Return a cell's figure, and its limit if it has one."""
+    limit = answer.limit if answer.is_unlimited else answer.limit and f"limit {answer.limit}"
+    return answer.figure or answer.measured, limit
+
+
+def promises(fault: FaultRow) -> str:
+    """Return `all 12 kept` or `2 broken`: the count is always that of the row's own verdict."""
+    if fault.verdict == PASS:
+        return f"all {fault.kept} kept" if fault.kept > 1 else WORDS[PASS]
+    count = sum(each.verdict == fault.verdict for each in fault.broken)
+    return f"{count or ''} {WORDS[fault.verdict]}".lstrip()
+
+
+def reason(broken: Broken, more: int) -> tuple[str, str]:
+    """Return the name of a promise that was not kept, and what was found instead. `more` promises share that."""
+    measured = f" (measured: {broken.measured})" if broken.measured else ""
+    return f"{broken.quoted}{measured}{alike(more)}", cut(broken.told or broken.why, 2 * _LONGEST)
 
 
 def columns(faults: Sequence[FaultRow]) -> dict[str, str]:
@@ -104,6 +127,23 @@ def _notes(*texts: str) -> list[Note]:
     return [Note(text) for text in texts if text]
 
 
+def question(summary: Summary) -> str:
+    """Return the question that the verdict answers."""
+    return "Is this maintenance safe?" if summary.coverage.is_maintenance else "May I release this?"
+
+
+def answer(summary: Summary) -> str:
+    """Say in one sentence what the verdict means."""
+    if summary.verdict == "KEPT":
+        if not summary.rounds:
+            return "Yes, as far as it was tested: nothing failed, but no fault was tried."
+        during = "while it ran" if summary.coverage.is_maintenance else "under each fault"
+        return f"Yes, as far as it was tested: the platform kept to its limits {during}."
+    if summary.exit_code == 0:
+        return "Only with exceptions: not every promise was kept, but this run lets those below pass."
+    return _ANSWERS[summary.verdict]
+
+
 def above(summary: Summary) -> list[Note]:
     """Return what qualifies the verdict."""
     points = summary.single_points
@@ -114,31 +154,51 @@ def above(summary: Summary) -> list[Note]:
     ]
 
 
-def below(summary: Summary) -> Iterator[Note]:
-    """Yield what the run left undone."""
+def cautions(summary: Summary, most: int | None = None) -> list[Note]:
+    """Return what needs attention although it does not decide the verdict, with at `most` so many warnings."""
+    left = [f"{LEFT}: {' '.join(each.split())}" for each in summary.left_behind]
+    return [Note(line, UNKNOWN) for line in (*summary.scope.warnings[:most], *left)]
+
+
+def tested(summary: Summary) -> list[Note]:
+    """Return the stand-ins and the load. Those that `summary.tested` names are not repeated."""
+    unnamed = [each for each in summary.stand_ins if each.lower() not in summary.tested.lower()]
+    plain = [each for each in unnamed if each not in summary.about_stand_ins]
+    also = " also" if unnamed != summary.stand_ins else ""
+    sentences = [summary.about_stand_ins[each] for each in unnamed if each not in plain]
+    return _notes(f"Stand-ins{also} replaced {listed(plain)}." if plain else "", *sentences, summary.load)
+
+
+def untried(summary: Summary) -> list[Note]:
+    """Return what the run did not try, besides the gaps in its grid."""
+    harsher = dict.fromkeys(line for fault in summary.faults for line in fault.untried)
+    limits = " ".join(filter(None, [*summary.scope.limits, summary.coverage.not_applicable()]))
+    return _notes(*summary.coverage.sentences(), *harsher, limits)
+
+
+def skipped(summary: Summary) -> Iterator[Note]:
+    """Yield what should have run, and did not."""
     for why, what in summary.not_run.items():
-        yield Note(f"Not run ({why}): {'; '.join(what)}")
+        quoted = ", ".join(f'"{each}"' for each in what)
+        yield Note(f"Not run: {cut(quoted, _LONGEST)}. Reason: {cut(why, _LONGEST).rstrip('.')}.")
     for why, tests in summary.skipped_tests.items():
         yield Note(f"Tests that were skipped or did not count ({why}): {', '.join(tests)}", UNKNOWN)
-    if again := summary.timed_again:
-        more = f"; and {len(again) - _MOST} more, listed with their promises" if again[_MOST:] else ""
-        yield Note(f"{AGAIN}: {'; '.join(again[:_MOST])}{more}")
-    yield from (Note(f"{LEFT}: {' '.join(left.split())}", UNKNOWN) for left in summary.left_behind)
 
 
-def reach(summary: Summary, most: int | None = None) -> Iterator[Note]:
-    """Yield how far the verdict reaches, with at `most` so many warnings."""
-    yield from (Note(line, UNKNOWN) for line in summary.scope.warnings[:most])
-    if summary.scope.limits:
-        yield Note(" ".join(summary.scope.limits))
+def repeated(summary: Summary) -> list[Note]:
+    """Count the attempts that did not count. `method` has their reasons."""
+    count = len(summary.timed_again)
+    return _notes(f"{counted(count, 'round')} had to be repeated." if count else "")
 
 
-def method(summary: Summary) -> Iterator[Note]:
-    """Yield how the figures were measured."""
-    if summary.disturbed:
-        late = f"In {summary.disturbed} of {summary.rounds} rounds the measuring clients ran late."
-        yield Note(f"{late} A round is repeated if they could have missed a breach.")
-    if summary.logins_through:
-        yield Note(f"Logins were measured through {summary.logins_through}.")
-    if summary.rates:
-        yield Note(summary.rates)
+def method(summary: Summary) -> list[Note]:
+    """Return how the figures were measured."""
+    late = f"In {summary.disturbed} of {summary.rounds} rounds the measuring clients ran late."
+    return _notes(
+        *(f"Repeated: {each}" for each in summary.timed_again),
+        f"{late} A round is repeated if they could have missed a breach." if summary.disturbed else "",
+        summary.logins_through and f"Logins were measured through {summary.logins_through}.",
+        summary.rates,
+        summary.sent,
+        " ".join(summary.scope.sizes),
+    )

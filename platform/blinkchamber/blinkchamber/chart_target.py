@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from blinkchamber import promised
 from blinkchamber.chart import capacity, stand_ins
 from blinkchamber.chart.description import services
 from blinkchamber.components import ALL, identity
@@ -37,8 +38,8 @@ class ChartTarget(Target):
         """Return what a run stores about the platform: its versions, its stand-ins and the words for its report."""
         from chaosblink.recording.files import ADDED  # only a run needs it
 
-        facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
-        facts["stand_ins"] = stand_ins.in_use(self) | stand_ins.SCRIPTS
+        facts: dict[str, Any] = {"versions": self.versions(ALL), "words": promised.WORDS}
+        facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
         if identity.runs_program(self.settings):  # only then is the use of the cache recorded
             facts["records"] = list(ADDED)
         return facts

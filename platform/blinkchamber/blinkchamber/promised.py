@@ -12,10 +12,15 @@ PROMISES = PLATFORM / "promises.yaml"
 DESCRIPTION = PLATFORM / "description.yaml"
 MAINTENANCE = PLATFORM / "maintenance.yaml"
 FAILOVER_SCRIPTS = "Failover scripts"
-OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
-_OUR_CHART = "The chart is ours, not the owner's."
-_SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
-_WORDS = {"platform": "BlinkChamber", "load": "users logged in and wrote data"}
+SCRIPTS = {FAILOVER_SCRIPTS: "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"}
+"""Their entry among the stand-ins. Only runs with equal entries can be combined, so the report's text is in WORDS."""
+WORDS = {
+    "platform": "BlinkChamber",
+    "load": "users logged in and wrote data",
+    "stand_ins": {FAILOVER_SCRIPTS: "BlinkChaos brings them, for PostgreSQL, PgPool, Redis and Vault."},
+}
+"""What the report says in place of its general words."""
+_OUR_CHART = "Helm chart and failover scripts: those that come with BlinkChaos."
 
 
 def completed(facts: dict[str, Any]) -> dict[str, Any]:
@@ -24,7 +29,7 @@ def completed(facts: dict[str, Any]) -> dict[str, Any]:
     words, stand_ins = facts.get("words"), facts.get("stand_ins")
     if not (isinstance(words, dict) and isinstance(stand_ins, dict) and FAILOVER_SCRIPTS in stand_ins):
         return facts
-    return facts | {"words": words | {"tested": f"Identity server: {_identity(facts)}. {_OUR_CHART}"}}
+    return facts | {"words": words | WORDS | {"tested": f"Identity server: {_identity(facts)}. {_OUR_CHART}"}}
 
 
 def on_stand_in(facts: dict[str, Any]) -> bool:
@@ -49,5 +54,4 @@ def _with_words(facts: dict[str, Any]) -> dict[str, Any]:
     stand_ins = facts.get("stand_ins")
     if "words" in facts or not stand_ins or not isinstance(stand_ins, dict):
         return facts
-    words = _WORDS | {"stand_ins": {FAILOVER_SCRIPTS: OUR_SCRIPTS}}
-    return facts | {"words": words, "stand_ins": stand_ins | {FAILOVER_SCRIPTS: _SCRIPTS}}
+    return facts | {"words": WORDS, "stand_ins": stand_ins | SCRIPTS}

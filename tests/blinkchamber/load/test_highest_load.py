@@ -18,7 +18,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact import served
 from chaosblink.publish.earlier import Earlier
 from chaosblink.recording.clients import gathered
-from chaosblink.report import highest_load, offered
+from chaosblink.report import highest_load, stated_load
 from chaosblink.report.highest_load import Search, Step
 from chaosblink.runs import capacity, load_search, rates, run
 
@@ -96,10 +96,10 @@ def test_people_whom_the_generator_left_out_are_not_blamed_on_the_platform() -> 
     recorded = Round("kill", 1, Path(), events=[Event(5, "fault", {"event": "bitten"})])
     became = [("in", 1), ("in", 2), ("gave up", 3), ("crowded", 0), ("behind", 0)]
     recorded.arrivals = [Arrival(1, 2, "in", 1, 9), *(Arrival(6, 7, *each, 9) for each in became)]
-    said = offered.stated(["9 requests a second"] * 2, [served.people(recorded)])
-    assert said.startswith("The load was 9 requests a second. Of 4 arriving people, 2 never got in, and 1 got in")
-    assert "fell behind and left out 1;" in said
-    assert offered.stated([""], [Counter()]) == ""
+    said = stated_load.of_people([served.people(recorded)])
+    assert said.startswith("Of 4 people who came to log in, 2 never got in; 1 had to retry or wait over 5 s.")
+    assert said.endswith("fell behind and left out 1 of the planned people.")
+    assert stated_load.of_people([Counter()]) == ""
 
 
 def searched(limit: float, verdict: str = "fail", unwell: str = "") -> Search:

@@ -110,7 +110,7 @@ def test_vanished_data_breaks_its_stores_promise_unless_it_is_explained(before, 
 
 def test_a_combined_run_tells_the_largest_size_of_its_platforms():
     rounds = [a_round(*(reading(PASS, postgresql=Size(mb * 10**6)) for mb in pair)) for pair in ((50, 90), (20, 30))]
-    assert "PostgreSQL had up to 90.0 MB." in scope_of(Run(Path(), {"shards": {"1": {}}}), rounds).limits
+    assert "PostgreSQL had up to 90.0 MB." in scope_of(Run(Path(), {"shards": {"1": {}}}), rounds).sizes
 
 
 def test_the_report_says_what_it_looked_at():
@@ -121,6 +121,8 @@ def test_the_report_says_what_it_looked_at():
     assert scope.limits == [
         "This run left out 19 of 20 experiments.",
         "Only our own writes were timed: add `paths` to see whether your application had to wait.",
+    ]
+    assert scope.sizes == [
         "PostgreSQL had 550.0 MB before, and 1.20 GB after.",
         "The size of Vault is not known.",
         "The time to rejoin holds only for that much data.",

@@ -41,7 +41,7 @@ def test_a_command_that_kills_the_primary_is_measured_through_the_endpoint(tmp_p
     assert verdicts["fault-bites"] == verdicts["nothing-acknowledged-is-lost"] == "pass", done.stdout
     assert {name for name, verdict in verdicts.items() if verdict == "not run"} == UNCHECKED
     assert not {"fail", "unknown"} & {*verdicts.values()}, done.stdout
-    assert "Not run (an endpoint shows only the server that leads)" in done.stdout
+    assert "Reason: an endpoint shows only the server that leads." in " ".join(done.stdout.split())
     [fault] = json.loads((folder / "summary.json").read_text())["faults"]
     assert fault["writes"]["figures"]["worst"] > 0
     assert fault["promises"] == len(verdicts) - len(UNCHECKED)

@@ -65,6 +65,6 @@ def test_any_server_is_killed_and_every_copy_is_read(tmp_path, caller):
     assert done.returncode == 0, done.stdout + done.stderr
     page = Path(done.stdout.rpartition("report: ")[2].splitlines()[0])
     text = page.with_name("verdicts.json").read_text()
-    assert "<h1>Does your etcd keep its promises" in page.read_text()
+    assert "<strong>Your etcd</strong>" in page.read_text()
     assert "found on each of 3 servers" in text
     assert "peers-writes-within" in text

@@ -20,13 +20,6 @@ OPTIONAL_STAND_INS = {
     "volume": {"Longhorn": "a volume mirrored by QEMU"},
 }
 """By the component that shows whether they are deployed."""
-SCRIPTS = {"Failover scripts": "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"}
-WORDS = {
-    "platform": "BlinkChamber",
-    "load": "users logged in and wrote data",
-    "stand_ins": dict.fromkeys(SCRIPTS, "The failover scripts are our own: the owner's charts do not have them."),
-}
-"""What the report says in place of its general words."""
 
 
 def in_use(target: Target) -> dict[str, str]:
