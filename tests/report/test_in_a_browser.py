@@ -157,7 +157,7 @@ def test_a_fault_on_the_first_page_leads_to_its_open_details(run: Path) -> None:
         assert len(re.findall(r'<details class="fold experiment" open', shown)) == opened
 
 
-def _with_six_faults(folder: Path, template: str, **values: Any) -> Path:
+def _with_six_faults(folder: Path, template: str, /, **values: Any) -> Path:
     """Show two faults twice, in place of the hand-overs that a synthetic run lacks."""
     for faults in (values["experiments"], values["first"]["faults"]):
         faults += faults[:2]
