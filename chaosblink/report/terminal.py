@@ -132,7 +132,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
     if conditions := " ".join(note.text for note in view.tested(summary)):
         console.print(Text(conditions))
-    _print_notes(view.above(summary), console)
+    _print_notes(view.above(summary), console, as_list=True)
     _print_failures(summary, console)
     for broken, more in all_reasons(summary) if is_verbose() else ():
         _print_reason(broken, more, broken.why, console)

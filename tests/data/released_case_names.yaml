@@ -137,6 +137,7 @@ local:
   fault-is-gone: Nothing of the fault is left
   sessions-last: Who was logged in before the fault still is after it, and what was revoked or replaced stays refused
   recording-counts: The clients watched closely enough for the round to count
+  normal-service: Every client is served as well after the fault as before it
 kubernetes:  # where it differs
   vault-writes-back: Vault accepts writes again within 10 s after its leader is killed
   postgresql-writes-back: PostgreSQL accepts writes again within 15 s after its primary is killed

@@ -121,7 +121,9 @@ def _measured(text: str, folder: Path, width: int) -> dict[str, Any]:
     (folder / "report.css").write_text("")  # the page works without it
     framed = html.escape(text.replace("</body>", f"{PROBE}</body>"))
     page.write_text(f"<!doctype html><meta charset=utf-8>{FRAME.format(width=width, page=framed)}", encoding="utf-8")
-    done = _browse(page, "--enable-logging=stderr", f"--window-size={width + 20},950", "--dump-dom")
+    done = _browse(
+        page, "--enable-logging=stderr", "--hide-scrollbars", f"--window-size={width + 20},950", "--dump-dom"
+    )
     assert [line for line in done.stderr.splitlines() if "CONSOLE" in line] == []
     told = re.search(r'^<html data-told="([^"]+)"', done.stdout, re.MULTILINE)
     assert told, done.stderr[-500:]
