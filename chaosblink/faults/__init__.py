@@ -27,7 +27,7 @@ class Driver:
     """
 
     controls_machine = False
-    """Whether it has the servers' supervisor, logs and network, as experiments with the tag `local` need."""
+    """Whether it controls the servers' supervisor, logs and network. Experiments with the tag `local` need that."""
 
     def __init__(self, target: Any) -> None:
         self.target = target
@@ -39,7 +39,7 @@ class Driver:
         return str(self.target.cannot(name))
 
     def refusal_for(self, name: str, component: str) -> str:  # noqa: ARG002
-        """Return the same for the servers of one component, which may lack more."""
+        """Return why one component's servers do not allow a fault. A subclass also checks what their hosts lack."""
         return self.refusal(name)
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:  # noqa: ARG002
@@ -52,7 +52,7 @@ class Driver:
         return of(name, self.target, **arguments)
 
     def victims(self, selector: str, seed: int | None) -> list[Victim]:
-        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        """Return the selected servers with their current processes, by name; PlatformError if one is down."""
         from chaosblink.platforms.selectors import resolve  # imports client libraries that an agent does not need
 
         return [snapshot(self.target, instance) for instance in resolve(self.target, selector, seed)]
@@ -98,12 +98,12 @@ def takes_a_node(name: str) -> bool:
 
 
 def of(name: str, target: Any, **arguments: Any) -> Fault:
-    """Return the fault called `name` as its class makes it; FaultError for an unknown name or argument."""
+    """Create the fault called `name` directly, without a driver; FaultError for an unknown name or argument."""
     return made(name, class_of(name), target, arguments)
 
 
 def made(name: str, fault_class: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:
-    """Return a fault of this class; FaultError when it has no such argument or lacks one."""
+    """Create a fault of this class; FaultError if an argument is unknown or missing."""
     try:
         inspect.signature(fault_class).bind(target, **arguments)
     except TypeError as error:

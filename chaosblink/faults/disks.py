@@ -1,10 +1,11 @@
-"""Faults of the disk under one running server.
+"""The faults `slow-disk` and `full-disk`, which hit the disk under one running server.
 
-strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled.
+strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled. A
+fault returns strace's arguments from `variables`, and `Servers.trace` attaches strace.
 
-A fault names the calls and the injection in `variables`, and `Servers.trace` attaches strace. `traits` tell the report
-about a fault, and their `cards` let a storm of random faults draw it. t0 is the moment from which the outage is
-measured.
+`script` is the shell code for a server on a host. Its function `lacks_disk` tries the injection `trial` there, and
+prints what the host lacks. `traits` describe a fault to the rest of the engine, and their `cards` let a storm (a series
+of random faults) draw it.
 """
 
 from __future__ import annotations
@@ -24,13 +25,14 @@ from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import assigned, script
 from chaosblink.recording.traits import Card, Traits
 
-WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
+WRITES = "write,writev,pwrite64,pwritev,pwritev2,fallocate"
+FLUSHES = "fsync,fdatasync"
 _CONSENT = "Some experiments fail or delay a server's disk writes with strace, as root, and may restart it."
 """What the user must agree to before the first of these faults."""
 
 
 class DiskFault(ServerFault):
-    """Proven by a call of the server itself that was hit. t0 is the earliest moment at which one can be."""
+    """Base of both faults. It is proven once strace has failed or delayed one of the server's own system calls."""
 
     needs = Needs.NAMESPACES
     leaves = (Leftover.TRACED,)
@@ -40,8 +42,9 @@ class DiskFault(ServerFault):
 
     @classmethod
     def host_lacks(cls, server: HostedServer) -> str:
+        """Return why strace cannot inject the fault on the server's host; empty if it can."""
         missing = server.shell.run(f"{cls.script}\nlacks_disk || :")
-        return missing and f"{cls.name} of {server.name} needs {missing}"
+        return f"{cls.name} of {server.name} needs {missing}" if missing else ""
 
 
 class SlowDisk(DiskFault):
@@ -50,7 +53,7 @@ class SlowDisk(DiskFault):
     name = "slow-disk"
     traits = Traits(
         disk="slow",
-        cards=(Card(7, {"ms": 100}, not_on=("hosts",)),),  # it fails on a store that keeps its data in memory
+        cards=(Card(place=7, arguments={"ms": 100}, not_on=("hosts",)),),  # an in-memory store never flushes
         builds_on=("kill",),
         consent=_CONSENT,
         by_agents=True,
@@ -66,10 +69,14 @@ class SlowDisk(DiskFault):
 
     @classmethod
     def host_lacks(cls, server: HostedServer) -> str:
-        is_idle = f'{script("storage")}\nis_up && [ -z "$(open_files 200)" ]'
-        if not (why := super().host_lacks(server)) and server.shell.succeeds(is_idle):
+        """Also refuse a running server that writes to no file, because it would have no flush to delay."""
+        if why := super().host_lacks(server):
+            return why
+        # 200 is the permission bit for writing, in octal.
+        writes_no_file = f'{script("storage")}\nis_up && [ -z "$(open_files 200)" ]'
+        if server.shell.succeeds(writes_no_file):
             return f"{cls.name} of {server.name} needs a server that keeps a file open for writing"
-        return why
+        return ""
 
 
 class NoSpace(DiskFault):
@@ -78,7 +85,7 @@ class NoSpace(DiskFault):
     name = "full-disk"
     traits = Traits(
         disk="full",
-        cards=(Card(8, not_on=("hosts", "kubernetes")),),
+        cards=(Card(place=8, not_on=("hosts", "kubernetes")),),
         builds_on=("kill",),
         consent=_CONSENT,
         by_agents=True,
@@ -86,6 +93,7 @@ class NoSpace(DiskFault):
     script = assigned(trial=f"{storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
 
     def variables(self, _victim: Victim) -> dict[str, object]:
+        """Leave `calls` empty, so that the server's product decides which calls and files need space."""
         return {"calls": "", "injection": storage.NO_SPACE}
 
     def restore(self, effect: Effect) -> storage.Undone:
@@ -93,19 +101,22 @@ class NoSpace(DiskFault):
 
         The script's `recover SECONDS` waits for a server and prints its state. One that is down or stuck is restarted.
         """
-        injected = pairs(self._target, effect.victims) if effect.t0 else []
+        took_effect = bool(effect.t0)
+        injected = pairs(self._target, effect.victims) if took_effect else []
         tracer = Sidecar(self._target, "disk_tracer.py")
         ended_at = {instance: int(time.time()) for _, instance in injected if tracer.running(instance)}
         self.revert(effect)
-        undone = storage.Undone(time.monotonic_ns(), [])
+        undone = storage.Undone(at=time.monotonic_ns(), notes=[])
         for victim, instance in injected:
             variables = {"ended": ended_at.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
             states = [self._ask(instance, "recover 20", **variables)]
             if states[0] in ("down", "stuck"):
-                Kill(self._target).revert(replace(effect, victims=[victim]))
-                states.append(self._ask(instance, "recover 10", **variables).replace("down", "recovering"))
+                Kill(self._target).revert(replace(effect, victims=[victim]))  # the undo of a kill starts the server
+                after_restart = self._ask(instance, "recover 10", **variables)
+                states.append(after_restart.replace("down", "recovering"))
             undone.notes.extend(storage.notes(instance.name, states))
         return undone
 
     def _ask(self, instance: Instance, command: str, **variables: object) -> str:
+        """Run a disk function of the shell script for this server, and return its output."""
         return storage.ask(instance.component, self._target.processes(instance), command, **variables)

@@ -37,7 +37,7 @@ class Drain(PodFault):
 
     def __init__(self, target: KubernetesTarget) -> None:
         super().__init__(target)
-        self._refusals = 0
+        self._refused_evictions = 0
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return all instances on the selected instance's node; if there are several nodes, on the first by name.
@@ -45,30 +45,39 @@ class Drain(PodFault):
         `identity/* without edge/*` is a node of an identity server that carries no edge. FaultError for the suite's
         node and for one that is already cordoned, because reverting would undo someone else's cordon.
         """
-        wanted, _, spared = selector.partition(WITHOUT)
-        avoided = {one.node for each in spared.split(", ") if each for one in resolve(self._target, each, seed)}
-        nodes = sorted({instance.node for instance in resolve(self._target, wanted, seed)} - avoided - {""})
-        if not nodes:
-            raise FaultError(f"{selector} matches no node now: a fault needs a target")
-        node = changes.node(self._target.api, nodes[0])
-        if changes.set_aside(node):
-            raise FaultError(f"{nodes[0]} hosts the suite itself and is never a victim")
+        node_name = self._choose_node(selector, seed)
+        node = changes.node(self._target.api, node_name)
+        hosts_the_suite = changes.set_aside(node)
+        if hosts_the_suite:
+            raise FaultError(f"{node_name} hosts the suite itself and is never a victim")
         if changes.cordoned(node):
-            raise FaultError(f"{nodes[0]} is already cordoned")
-        on_node = {each.name: each for each in self._target.instances() if each.node == nodes[0]}  # once for each pod
-        return [snapshot(self._target, each) for each in on_node.values()]
+            raise FaultError(f"{node_name} is already cordoned")
+        # A pod that runs several servers appears once for each, under the same name.
+        by_pod = {instance.name: instance for instance in self._target.instances() if instance.node == node_name}
+        return [snapshot(self._target, instance) for instance in by_pod.values()]
+
+    def _choose_node(self, selector: str, seed: int | None) -> str:
+        """Return the first node that carries a selected server and none of the servers after `without`."""
+        wanted, _, spared = selector.partition(WITHOUT)
+        avoided_nodes: set[str] = set()
+        for spared_selector in filter(None, spared.split(", ")):
+            avoided_nodes.update(instance.node for instance in resolve(self._target, spared_selector, seed))
+        wanted_nodes = {instance.node for instance in resolve(self._target, wanted, seed) if instance.node}
+        if not (candidates := wanted_nodes - avoided_nodes):
+            raise FaultError(f"{selector} matches no node now: a fault needs a target")
+        return min(candidates)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Cordon the victims' node, evict everything of the platform there, and return once it is empty."""
         node = victims[0].place["node"]
-        leaving = victims + self._others(node, victims)
+        leaving = victims + self._other_pods(node, victims)
         departures = Departures(self._target, leaving)
         changes.cordon(self._target.api, node, True)
         if not changes.cordoned(changes.node(self._target.api, node)):
             raise FaultError(f"drain: {node} still takes pods")
         self._evict(leaving)  # only once, because refused evictions are retried below
-        until(lambda: self._emptied(departures), DRAINED_S, f"{node} is drained", every=0.2)
-        proof = {**departures.proof(), "node": node, "cordoned": True, "refused_by_budgets": self._refusals}
+        until(lambda: self._evict_remaining(departures), DRAINED_S, f"{node} is drained", every=0.2)
+        proof = {**departures.proof(), "node": node, "cordoned": True, "refused_by_budgets": self._refused_evictions}
         return Effect("drain", victims, departures.t0, proof)
 
     def revert(self, effect: Effect) -> None:
@@ -77,34 +86,40 @@ class Drain(PodFault):
 
     def residue(self, victims: list[Victim]) -> list[str]:
         node = victims[0].place["node"]
-        still = changes.cordoned(changes.node(self._target.api, node))
-        return ([f"{node} is still cordoned"] if still else []) + super().residue(victims)
+        lines = []
+        if changes.cordoned(changes.node(self._target.api, node)):
+            lines.append(f"{node} is still cordoned")
+        return lines + super().residue(victims)
 
-    def _others(self, node: str, victims: list[Victim]) -> list[Victim]:
-        """Return the platform's other pods there, such as the injector's, which are evicted too."""
-        known, others = {victim.place["uid"] for victim in victims}, []
+    def _other_pods(self, node: str, victims: list[Victim]) -> list[Victim]:
+        """Return the platform's pods on the node that are no servers, such as an injector's. They are evicted too."""
+        known = {victim.place["uid"] for victim in victims}
+        others = []
         for namespace in self._target.namespaces:
             for pod in self._target.api.pods(namespace):
                 name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
-                if pod["spec"].get("nodeName") == node and uid not in known and _moves(pod):
+                if pod["spec"].get("nodeName") == node and uid not in known and _is_evictable(pod):
                     place = {"namespace": namespace, "name": name, "uid": uid, "node": node}
-                    others.append(Victim(name, 0, 0.0, {}, place))
+                    others.append(Victim(instance=name, pid=0, started=0.0, processes={}, place=place))
         return others
 
-    def _emptied(self, departures: Departures) -> bool:
+    def _evict_remaining(self, departures: Departures) -> bool:
+        """Return whether all pods are gone. If not, try again to evict those that a budget has protected so far."""
         if departures.poll():
             return True
         self._evict(departures.staying())
         return False
 
     def _evict(self, victims: list[Victim]) -> None:
+        """Ask the API to evict each pod, and count how often a disruption budget refuses."""
         for victim in victims:
             place = victim.place
             with contextlib.suppress(Missing):  # it ended in the meantime
                 if not changes.evict(self._target.api, place["namespace"], place["name"], place["uid"]):
-                    self._refusals += 1
+                    self._refused_evictions += 1
 
 
-def _moves(pod: Json) -> bool:
+def _is_evictable(pod: Json) -> bool:
+    """Return whether a pod has not completed, and has an owner that replaces it."""
     owners = pod["metadata"].get("ownerReferences", [])
     return any(owner["kind"] in MOVING for owner in owners) and pod["status"].get("phase") != "Succeeded"

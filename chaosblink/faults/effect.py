@@ -43,7 +43,10 @@ class Victim:
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """An injected fault. `t0` is `time.monotonic_ns()` of its first effect, `proof` is the evidence (JSON)."""
+    """An injected fault. `t0` is `time.monotonic_ns()` of its first effect, `proof` is the evidence (JSON).
+
+    `id`, `selector` and `arguments` are added afterwards from the journal, the on-disk record of the faults.
+    """
 
     fault: str
     victims: list[Victim]
@@ -109,10 +112,10 @@ def bracket(earliest: int, latest: int) -> dict[str, Any]:
 def snapshot(target: Breakable, instance: Instance) -> Victim:
     """Return the instance's current life as a victim; FaultError if it is down, because the fault would hit nothing."""
     life = target.lifetime(instance)
-    ticks = processes.living(target.processes(instance))
-    if life is None or life.pid not in ticks:
+    start_ticks = processes.living(target.processes(instance))
+    if life is None or life.pid not in start_ticks:
         raise FaultError(f"{instance.name} is already down: there is nothing to break")
-    return Victim(instance.name, life.pid, life.started, ticks)
+    return Victim(instance.name, life.pid, life.started, start_ticks)
 
 
 def alive(target: Platform, instance: Instance) -> bool:

@@ -1,7 +1,8 @@
-"""Isolate: drop the packets between an instance and all others while it keeps running.
+"""Isolate: drop the packets between one server (an instance) and all others while it keeps running.
 
-The fault uses only the verbs of `Servers`, so it works in every place. Its `traits` describe it to the report. t0 is
-the moment from which the outage is measured.
+The engine calls `prepare` and then `hit`. Both act only through `Servers`, which has an implementation for local
+processes, for hosts and for pods. The run's clients are the load and the probes of the experiment. `traits` describe
+the fault to the rest of the engine.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ FIRST_DROP_S = 10.0
 
 
 class Isolate(ServerFault):
-    """A partition, proven by the connections that it ends. t0 is the earliest moment of the first dropped packet."""
+    """A partition, proven by the connections that it ends. It is dated by the first dropped packet."""
 
     name = "isolate"
     leaves: tuple[Leftover, ...] = (Leftover.PARTITION,)
@@ -33,8 +34,9 @@ class Isolate(ServerFault):
         hangs=True,
         done="cut off",
         splits=True,
-        staged={"clients": False},  # clients on both sides of the partition can lose writes
-        cards=(Card(3), Card(4, {"outbound": False})),
+        # Its arguments in experiments that act at a stage of the failover. Clients on both sides can lose writes.
+        staged={"clients": False},
+        cards=(Card(place=3), Card(place=4, arguments={"outbound": False})),  # its uses in a series of random faults
         builds_on=("isolate",),
         basic=True,
         by_agents=True,
@@ -53,15 +55,19 @@ class Isolate(ServerFault):
             network.plan_partition(**self.settings)
 
     def hit(self, servers: Servers) -> Span:
-        first = apply_and_prove_drop(servers, FIRST_DROP_S)
+        first_drop = apply_and_prove_drop(servers, FIRST_DROP_S)
         for network in servers.networks:
             network.prove_partition()
-        return first
+        return first_drop
 
     def check_clients(self, target: Target, instance: Instance) -> str:
-        """Check that a store's server still answers the clients. A proxy may be silent without the store behind it."""
+        """Raise FaultError if the partition should spare the clients, but a store's server no longer answers them.
+
+        Servers without a leader are not checked: a proxy may be silent just because it has lost the store behind it.
+        """
         server_class = components.KNOWN.get(instance.component)
-        if server_class and server_class.leading:
+        has_leader = server_class and server_class.leading
+        if has_leader:
             check_answers(target, instance)
         return ""
 
@@ -73,10 +79,10 @@ def apply_and_prove_drop(servers: Servers, within: float) -> Span:
 
 
 def check_answers(target: Target, instance: Instance) -> None:
-    """Raise FaultError unless the server itself answers this machine; a forwarder accepts connections without it."""
-    servers = components.of(target, instance.component)
+    """Raise FaultError unless the server tells us its role. A port forwarder alone would accept a mere connection."""
+    component = components.of(target, instance.component)
     try:
-        until(lambda: servers.role(instance), ANSWER_S, "it answers")
+        until(lambda: component.role(instance), ANSWER_S, "it answers")
     except Timeout:
         why = "it does not answer them, and may see them under an address that the suite does not know"
         raise FaultError(f"the partition also cuts {instance.name} off from the run's clients: {why}") from None

@@ -1,4 +1,7 @@
-"""Kill: end every process of an instance with SIGKILL. Its kernel lives on, and resets the connections."""
+"""Kill: end every process of a server with SIGKILL. Its kernel lives on, and resets the connections.
+
+The engine calls `hit`, and later undoes the states in `leaves`. `traits` describe the fault to the rest of the engine.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +24,9 @@ class Kill(ServerFault):
         removes="server",
         sudden=True,
         done="killed",
-        lasting={"stays_down": True},
-        staged={},
-        cards=(Card(1, {"stays_down": True}),),
+        lasting={"stays_down": True},  # the arguments that make it last until its undo
+        staged={},  # experiments that act at a stage of the failover may use it, without arguments
+        cards=(Card(place=1, arguments={"stays_down": True}),),  # its use in a series of random faults
         builds_on=("kill",),
         basic=True,
         by_agents=True,

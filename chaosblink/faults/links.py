@@ -1,6 +1,7 @@
 """Packet loss and replication lag: two faults that drop only some of a server's packets.
 
-Each plans firewall rules in `prepare`, and applies them in `hit`. t0 is the moment from which the outage is measured.
+Each plans firewall rules in `prepare`, and applies them in `hit`. `traits` describe a fault to the rest of the engine,
+and their `cards` let a storm (a series of random faults) draw it.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _CONSENT = "Some experiments drop a server's packets."
 
 
 class _LinkFault(ServerFault):
-    """Proven by the drop counter. t0 is the earliest moment of the first dropped packet."""
+    """Base of both faults. The rules' drop counter proves them, and the first dropped packet dates them."""
 
     needs = Needs.NAMESPACES
     leaves = (Leftover.RULES,)
@@ -39,7 +40,7 @@ class PacketLoss(_LinkFault):
 
     name = "packet-loss"
     traits = Traits(
-        cards=(Card(6, {"percent": 10}, not_on=("hosts", "kubernetes")),),
+        cards=(Card(place=6, arguments={"percent": 10}, not_on=("hosts", "kubernetes")),),
         builds_on=("isolate",),
         consent=_CONSENT,
         by_agents=True,
@@ -71,11 +72,16 @@ class Lag(_LinkFault):
 
     @classmethod
     def host_lacks(cls, server: HostedServer) -> str:
+        """Return why a server on a host does not allow the fault; empty if it does.
+
+        Lag needs everything that `isolate` needs, and `ss` to list the connections of a server that is no container.
+        """
         try:
-            if not (why := server.cannot("isolate")) and server.lifetime():
-                server.network()
+            why = server.cannot("isolate")
+            if not why and server.lifetime():
+                server.network()  # raises if the running server's network cannot be filtered
         except PlatformError as error:
             why = str(error)
         if not why and not isinstance(server, Container) and not server.shell.succeeds("has ss"):
             why = f"lag needs ss on {server.host}"
-        return reworded(why, "isolate", cls.name)
+        return reworded(why, basic="isolate", name=cls.name)

@@ -1,8 +1,11 @@
 """Drops or delays the packets of one server on this machine, and undoes that.
 
-This is the local implementation of `verbs.Network`, whose docstrings explain the methods. A fault first plans its
-rules, then applies them. The target itself makes a full partition; any other rules are loaded by firewall.sh in the
-server's network namespace, with functions such as `cut_off`, `dropped`, `mend` and `traces`.
+This is the local implementation of `verbs.Network`. A fault calls one of the `plan_` methods, then `apply`, and then
+the `prove_` methods, which add to `evidence`. Times are from `time.monotonic_ns()`.
+
+The target (the running platform) makes a full partition itself. Any other rules are loaded by firewall.sh in the
+server's network namespace: `cut_off` loads them, `dropped` prints their counter, `mend` removes them, and `traces`
+prints those that remain.
 """
 
 from __future__ import annotations
@@ -18,8 +21,10 @@ from chaosblink.instances import Instance
 from chaosblink.platforms.hosts import reach, rules
 from chaosblink.platforms.hosts.shell import assigned, script
 
-ANSWER_S, SILENCE_S = 10.0, 0.05
-"""Seconds to wait for the victim's answer to a client that should reach it, and to one that should not."""
+ANSWER_S = 10.0
+"""Seconds to wait for the victim's answer to a client that should reach it."""
+SILENCE_S = 0.05
+"""Seconds to wait for the victim's answer to a client that should be cut off."""
 
 
 class LocalNetwork:
@@ -37,31 +42,48 @@ class LocalNetwork:
         moments: dict[str, int],
         remedy: str,
     ) -> None:
-        """`moments` gets the time of a partition. `remedy` ends the message if a peer still answers the victim."""
-        self._target, self._fault, self._moments, self._remedy = target, fault, moments, remedy
-        self.victim, self.instance = victim, instance
+        """Keep the arguments; nothing is planned yet.
+
+        `moments` is shared by all victims, and `apply` stores the time of a partition in it. `remedy` ends the error
+        message if a peer still answers the victim.
+        """
+        self._target = target
+        self._fault = fault
+        self._moments = moments
+        self._remedy = remedy
+        self.victim = victim
+        self.instance = instance
         self.evidence = victim.life
         self._is_partition = Leftover.PARTITION in fault.leaves
         self._token = fault.name.replace("-", "_")  # part of the name of the fault's nft table
         self._plan: dict[str, Any] = {}
+        """For a partition, the arguments of the target's `isolate`; otherwise the variables of firewall.sh."""
 
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
+        """Plan to drop all packets, and note the peers that the victim reaches now and will lose."""
         self._plan = {"inbound": inbound, "outbound": outbound, "clients": clients}
         self.evidence["unreachable"] = list(self._target.reached_by(self.instance))
 
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
-        """Keep the kubelet's probes out of a queue, because it would restart a server that is only slow."""
+        """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
+        # The kubelet's probes are never delayed, because it would restart a server that is only slow.
         spared = [rules.Opening("tcp", address) for address in self._target.spared()] if queue else []
-        self._load(rules.NetworkCut(self._token, directions, [], [], for_proxies=spared, percent=percent, queue=queue))
+        cut = rules.NetworkCut(
+            self._token, directions, clients=[], ports=[], for_proxies=spared, percent=percent, queue=queue
+        )
+        self._plan_rules(cut)
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
+        """Plan to drop what the victim sends on its open connections to `followers` (addresses by name)."""
         tables = Path(f"/proc/{self.victim.pid}/net").glob("tcp*")
         connections = reach.established("".join(table.read_text() for table in tables))
-        if not (to_followers := [(near, far) for near, far in connections if far.address in followers.values()]):
+        to_followers = [(near, far) for near, far in connections if far.address in followers.values()]
+        if not to_followers:
             raise FaultError(f"{self.instance.name} {NOT_CONNECTED}")
-        self._load(rules.ConnectionCut(self._token, to_followers))
+        self._plan_rules(rules.ConnectionCut(self._token, to_followers))
 
     def apply(self) -> Span:
+        """Apply the plan, and return the interval in which that happened."""
         asked = time.monotonic_ns()
         if self._is_partition:
             self._target.isolate(self.instance, **self._plan)
@@ -71,7 +93,9 @@ class LocalNetwork:
         return Span(asked, time.monotonic_ns())
 
     def prove_drop(self, after: int, within: float) -> Span:
-        proof = first_drop(self.instance.name, self.dropped, after, within, 0.005 if self._is_partition else 0.05)
+        """Wait up to `within` seconds for the first dropped packet, and return the interval in which it was dropped."""
+        poll_s = 0.005 if self._is_partition else 0.05
+        proof = first_drop(self.instance.name, self.dropped, after, within, every=poll_s)
         self.evidence |= proof
         return Span(proof["first_drop_after"], proof["first_drop_before"])
 
@@ -80,14 +104,17 @@ class LocalNetwork:
         return self._target.dropped(self.instance) if self._is_partition else int(self.run("dropped") or 0)
 
     def prove_partition(self) -> None:
-        name, spares_clients = self.instance.name, not self._plan["clients"]
+        """Raise FaultError if the victim still reaches a peer, or the run's clients are on the wrong side."""
+        name = self.instance.name
+        spares_clients = not self._plan["clients"]
         if peers := self._target.reached_by(self.instance):
             raise FaultError(f"isolate: {name} still reaches {', '.join(peers)}{self._remedy}")
         answers = self._target.hears_clients(self.instance, ANSWER_S if spares_clients else SILENCE_S)
-        if answers is not None and answers != spares_clients:
+        if answers is not None and answers != spares_clients:  # None: this target cannot tell
             raise FaultError(f"isolate: {name} {'no longer' if spares_clients else 'still'} answers the run's clients")
 
     def run(self, commands: str) -> str:
+        """Run shell commands in the victim's network, with firewall.sh and the fault's script; return their output."""
         variables = assigned(token=self._token, tool="nft", spared_devices="lo", **self._fault.variables(self.victim))
         text = f"{variables}{script('firewall')}{self._fault.script}{commands}"
         return str(self._target.in_network(self.instance, text))
@@ -97,15 +124,16 @@ class LocalNetwork:
         if self._is_partition:
             self._target.rejoin(self.instance)
         else:
-            self.run("${link_undo:-mend}")
+            self.run("${link_undo:-mend}")  # a fault may name its own function in that variable
 
     def left(self) -> list[str]:
         """Return a line for each rule that remains."""
         if self._is_partition:
-            return [] if self._target.dropped(self.instance) is None else [f"{self.instance.name} is still cut off"]
+            has_rules = self._target.dropped(self.instance) is not None
+            return [f"{self.instance.name} is still cut off"] if has_rules else []
         return [f"{self.instance.name}: {line}" for line in self.run("${link_traces:-traces}").splitlines()]
 
-    def _load(self, cut: rules.NetworkCut | rules.ConnectionCut) -> None:
+    def _plan_rules(self, cut: rules.NetworkCut | rules.ConnectionCut) -> None:
         if not self._target.has_own_network(self.instance):
             raise FaultError(f"{self.instance.name} uses its node's network, so the whole node would be hit")
         self._plan = cut.variables()

@@ -1,9 +1,11 @@
 """Kills, freezes, stops and traces servers whose processes are on this machine, and undoes that.
 
-This is the local implementation of `verbs.Servers`, from which faults such as `Kill` are built. A victim is one life of
-a server: its main process and that process's children. Processes are held as dictionaries from pid to start tick, and
-are signalled through pidfds, so a reused pid is never hit. Evidence goes into the fault's proof, with times from
-`time.monotonic_ns()`.
+This is the local implementation of `verbs.Servers`, from which faults such as `Kill` are built. The target is the
+running platform, and an instance is one of its servers. A life is one run of a server's main process, and a victim is
+the life that the fault hits, with that process's children.
+
+Processes are held as dictionaries from pid to start tick, and are signalled through pidfds, so a reused pid is never
+hit. Evidence goes into the fault's proof (its JSON record), with times from `time.monotonic_ns()`.
 """
 
 from __future__ import annotations
@@ -53,7 +55,8 @@ class LocalVerbs:
     network_class = LocalNetwork
 
     def __init__(self, target: Supervised, fault: FaultDescription, victims: list[Victim]) -> None:
-        self._target, self._fault = target, fault
+        self._target = target
+        self._fault = fault
         self._pairs = pairs(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
         self.moments: dict[str, int] = {}
@@ -64,7 +67,7 @@ class LocalVerbs:
         ]
         self.evidence = [each.evidence for each in self.networks]
         """Each victim's entry in the proof."""
-        self._with_evidence = [(each.victim, each.instance, each.evidence) for each in self.networks]
+        self._tracked = [(network.victim, network.instance, network.evidence) for network in self.networks]
 
     def just_before(self) -> None:
         """Do nothing. A subclass does here what must come just before the fault."""
@@ -78,19 +81,26 @@ class LocalVerbs:
     def freeze(self) -> Span:
         """Freeze the victims, and return when the first one's processes were all seen in state T."""
         self.halt()
-        for victim, instance, evidence in self._with_evidence:
+        for victim, instance, evidence in self._tracked:
             try:
-                until(partial(self._is_frozen, victim, instance), FREEZE_S, f"{instance.name} is frozen", every=0.002)
+                until(
+                    partial(self._freeze_remaining, victim, instance),
+                    FREEZE_S,
+                    f"{instance.name} is frozen",
+                    every=0.002,
+                )
             except Timeout as timeout:
                 raise FaultError(f"pause: {timeout}") from None
             evidence.update(pids=sorted(self._processes_of(victim, instance)), frozen_at=time.monotonic_ns())
-        return self._earliest("frozen_at")
+        return self._earliest_of("frozen_at")
 
     def kill(self) -> Span:
         """Kill the victims, and return when the first one's main process was seen gone."""
-        ticks = {pid: tick for victim, _ in self._pairs for pid, tick in _main_first(victim).items()}
-        with processes.held(ticks) as handles:
-            self.moments.setdefault("signalled", time.monotonic_ns())
+        start_ticks: dict[int, int] = {}
+        for victim, _ in self._pairs:
+            start_ticks |= _main_first(victim)
+        with processes.held(start_ticks) as handles:
+            self.moments.setdefault("signalled", time.monotonic_ns())  # `halt` may have signalled already
             processes.send(handles, signal.SIGKILL)
             gone_at = processes.ends(handles, DEATH_S)
             outlived = sorted(set(handles) - set(gone_at))
@@ -98,32 +108,36 @@ class LocalVerbs:
         missed = sorted({victim.pid for victim, _ in self._pairs} - set(gone_at))
         if missed or outlived:
             raise FaultError(f"kill: still alive after SIGKILL: {outlived}; main processes not seen to end: {missed}")
-        for victim, _, evidence in self._with_evidence:
+        for victim, _, evidence in self._tracked:
             ends = {str(pid): gone_at[pid] for pid in victim.processes if pid in gone_at}
             evidence.update(gone_at=gone_at[victim.pid], pids_gone_at=ends)
         if self._fault.stays_down:
             self._keep_down()
-        return self._earliest("gone_at")
+        return self._earliest_of("gone_at")
 
     def kill_newborn(self) -> None:
         """Kill children that started between snapshot and signal, but nothing of the next life."""
         for victim, instance in self._pairs:
-            until(partial(self._kill_remains, victim, instance), DEATH_S, f"{instance.name} is gone", every=0.005)
+            until(partial(self._kill_old_processes, victim, instance), DEATH_S, f"{instance.name} is gone", every=0.005)
 
     def stop(self) -> Span:
         """Shut the victims down, and return when the first one's main process was seen gone."""
-        with ThreadPoolExecutor(max_workers=len(self._with_evidence)) as pool:
-            list(pool.map(lambda each: self._stop(*each), self._with_evidence))
-        return self._earliest("gone_at")
+        with ThreadPoolExecutor(max_workers=len(self._tracked)) as pool:
+            list(pool.map(lambda each: self._stop(*each), self._tracked))
+        return self._earliest_of("gone_at")
 
     def trace(self) -> Span:
         """Attach strace to each victim, and wait until it has failed or delayed one system call."""
         asked = time.monotonic_ns()
-        for victim, instance, evidence in self._with_evidence:
+        for victim, instance, evidence in self._tracked:
             variables = self._fault.variables(victim)
-            calls, files = variables["calls"], list[str]()
-            if not calls:
-                calls, evidence["differs"], files = self._plan_full_disk(instance)
+            calls = variables["calls"]
+            files: list[str] = []
+            if not calls:  # a full disk, for which the server's product chooses the calls
+                plan = self._plan_full_disk(instance)
+                calls = plan.calls
+                files = plan.paths
+                evidence["differs"] = plan.differs
             namespace = self._tracer.namespace(instance)
             call = self._tracer.start(instance, namespace, calls, variables["injection"], *files)
             evidence.update(call=call, hit_before=time.monotonic_ns())
@@ -148,15 +162,14 @@ class LocalVerbs:
 
     def left(self) -> list[str]:
         """Return a line for each trace of the fault that remains."""
-        return [
-            line
-            for leftover in self._fault.leaves
-            for each in self.networks
-            for line in self._residue_of(leftover, each)
-        ]
+        lines = []
+        for leftover in self._fault.leaves:
+            for network in self.networks:
+                lines += self._residue_of(leftover, network)
+        return lines
 
     def end_hold(self) -> None:
-        """Do nothing: a local server starts as soon as it is asked to."""
+        """Do nothing. In a cluster, a subclass lets the kubelet restart the victims that it has held down."""
 
     def thawing(self) -> Callable[[], None]:
         """Find the frozen processes, and return the function that thaws them within milliseconds."""
@@ -165,6 +178,7 @@ class LocalVerbs:
         return partial(processes.send_to, frozen, signal.SIGCONT)
 
     def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:
+        """Return a line for each sign that one victim is still in the state `leftover`."""
         victim, instance = network.victim, network.instance
         if leftover in (Leftover.PARTITION, Leftover.RULES):
             return network.left()
@@ -175,18 +189,18 @@ class LocalVerbs:
             is_traced = self._tracer.running(instance) or any(map(tracer_of, self._target.processes(instance)))
             return [f"{instance.name} is still traced"] if is_traced else []
         lines = [] if self._is_back(instance) else [f"{instance.name} is down"]
-        old = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
-        if (
-            leftover is Leftover.DEAD and old and victim.pid not in old
-        ):  # a victim that was planned but never killed lives on
-            lines.append(f"{instance.name}: processes {old} are still running after the kill")
+        survivors = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
+        was_killed = leftover is Leftover.DEAD and victim.pid not in survivors  # a planned kill may never have happened
+        if was_killed and survivors:
+            lines.append(f"{instance.name}: processes {survivors} are still running after the kill")
         return lines
 
-    def _earliest(self, moment: str) -> Span:
+    def _earliest_of(self, moment: str) -> Span:
+        """Return the earliest time that any victim's evidence has under the key `moment`."""
         first = min(each[moment] for each in self.evidence)
         return Span(first, first)
 
-    def _is_frozen(self, victim: Victim, instance: Instance) -> bool:
+    def _freeze_remaining(self, victim: Victim, instance: Instance) -> bool:
         """Send SIGSTOP to the processes that still run, and return whether there were none."""
         if processes.started(victim.pid) != victim.processes[victim.pid]:
             return False  # its main process ended before it froze
@@ -201,13 +215,16 @@ class LocalVerbs:
         recorded = {pid: tick for pid, tick in victim.processes.items() if processes.started(pid) == tick}
         return recorded | processes.living(self._target.processes(instance))
 
-    def _kill_remains(self, victim: Victim, instance: Instance) -> bool:
+    def _kill_old_processes(self, victim: Victim, instance: Instance) -> bool:
         """Kill the remaining processes of the old life, and return whether there were none."""
         remains = processes.living(self._target.processes(instance))
         life = self._target.lifetime(instance)  # after the list: a life that begins in between is in both
         main_started = processes.started(life.pid) if life is not None else None
         # the supervisor may still report a dead main process, and the next life may get the same pid
-        if life is not None and (life.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])):
+        has_restarted = life is not None and (
+            life.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])
+        )
+        if has_restarted:  # only what is older than the new main process belongs to the old life
             remains = {pid: tick for pid, tick in remains.items() if main_started is not None and tick < main_started}
         processes.send_to(remains, signal.SIGKILL)
         return not remains
@@ -221,6 +238,7 @@ class LocalVerbs:
             raise FaultError(f"kill: {', '.join(up)} restarted although it should stay down")
 
     def _stop(self, victim: Victim, instance: Instance, evidence: dict[str, Any]) -> None:
+        """Shut one server down, while a second thread records when its main process ends."""
         main = {victim.pid: victim.processes[victim.pid]}
         with processes.held(main) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if not handles:
@@ -253,9 +271,9 @@ class LocalVerbs:
         if len(lines) < 3:
             raise FaultError(f"{instance.name} {NO_FILES}")
         calls, differs, *files = lines
-        return FullDiskPlan(calls, differs, ["", *files])
+        return FullDiskPlan(calls, differs, paths=["", *files])
 
 
 def _main_first(victim: Victim) -> dict[int, int]:
-    # kill the start script first, so that it cannot react to its server's death
+    """Return the victim's processes, the main one first, so that a start script cannot react to its server's death."""
     return dict(sorted(victim.processes.items(), key=lambda item: item[0] != victim.pid))

@@ -1,4 +1,7 @@
-"""Pause: freeze every process of an instance with SIGSTOP, like a long garbage collection or a stalled machine."""
+"""Pause: freeze every process of a server with SIGSTOP, like a long garbage collection or a stalled machine.
+
+The engine calls `hit`, and later undoes the states in `leaves`. `traits` describe the fault to the rest of the engine.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +24,9 @@ class Pause(ServerFault):
         hangs=True,
         freezes=True,
         done="frozen",
-        way="freeze",
-        staged={},
-        cards=(Card(2),),
+        way="freeze",  # the word for it in experiments' names
+        staged={},  # experiments that act at a stage of the failover may use it, without arguments
+        cards=(Card(place=2),),  # its use in a series of random faults
         builds_on=("pause",),
         basic=True,
         by_agents=True,

@@ -1,7 +1,8 @@
 """The base of the faults that act on pods through the Kubernetes API, and the simplest of them: deleting a pod.
 
-A victim is one pod, identified by its UID, and its `place` is what the journal keeps to find it again. A fault returns
-a proof, the evidence of its effect, and t0, the moment from which the outage is measured.
+The target is the running platform, and an instance is one of its servers. A victim is one pod, identified by its UID.
+Its `place` is stored in the journal (the on-disk record of faults), so that another process can undo the fault. A fault
+returns a proof, the evidence of its effect, and t0, the moment from which the outage is measured.
 """
 
 from __future__ import annotations
@@ -34,7 +35,8 @@ class WorkloadName(NamedTuple):
 
 def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
     """Return the instance's current pod as a victim; FaultError if none runs, because the fault would hit nothing."""
-    member, life = target.member(instance), target.lifetime(instance)
+    member = target.member(instance)  # its pod and workload, as the API reports them
+    life = target.lifetime(instance)  # None unless its container runs
     if member.pod is None or life is None or "deletionTimestamp" in member.pod["metadata"]:
         raise FaultError(f"{instance.name} is already down: there is nothing to break")
     place = {
@@ -45,9 +47,9 @@ def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
         "component": instance.component,
         "grace_s": member.pod.get("spec", {}).get("terminationGracePeriodSeconds", 0),
     }
-    if member.workload:  # a platform file names pods, whatever controls them
+    if member.workload:  # there is none if the user's platform file selects the pods by label
         place["workload"] = [member.workload["kind"], member.namespace, member.workload["metadata"]["name"]]
-    return Victim(instance.name, life.pid, life.started, {}, place)
+    return Victim(instance.name, life.pid, life.started, processes={}, place=place)
 
 
 def workloads(victims: list[Victim]) -> list[WorkloadName]:
@@ -57,7 +59,7 @@ def workloads(victims: list[Victim]) -> list[WorkloadName]:
 
 
 def down(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
-    """Return what the victims' workloads lack and which victims are still terminating, one line each."""
+    """Return a line for each server of the victims' workloads that is down, and for each victim that still ends."""
     affected = {(namespace, name) for _, namespace, name in workloads(victims)}
     lines = []
     for instance in target.instances():
@@ -65,7 +67,10 @@ def down(target: KubernetesTarget, victims: list[Victim]) -> list[str]:
         belongs = member.workload and (member.namespace, member.workload["metadata"]["name"]) in affected
         if belongs and target.lifetime(instance) is None:
             lines.append(f"{instance.name} is down")
-    return lines + [f"the old pod {v.instance} is still ending" for v in victims if state(target, v) == "ending"]
+    for victim in victims:
+        if state(target, victim) == "ending":
+            lines.append(f"the old pod {victim.instance} is still ending")
+    return lines
 
 
 def state(target: KubernetesTarget, victim: Victim) -> str:
@@ -77,11 +82,15 @@ def state(target: KubernetesTarget, victim: Victim) -> str:
 
 
 class Departures:
-    """Records when each pod began to terminate and was gone, bracketed by API calls. Create it before the fault."""
+    """Records when each pod began to terminate and when it was gone. Create it before the fault.
+
+    Each moment is known only as a `Span`, from the start of the previous poll to the end of the poll that saw it.
+    """
 
     def __init__(self, target: KubernetesTarget, victims: list[Victim]) -> None:
-        self._target, self._victims = target, victims
-        self._asked = dict.fromkeys((victim.instance for victim in victims), time.monotonic_ns())
+        self._target = target
+        self._victims = victims
+        self._last_polled = dict.fromkeys((victim.instance for victim in victims), time.monotonic_ns())
         self._ending: dict[str, Span] = {}
         self._gone: dict[str, Span] = {}
 
@@ -94,9 +103,11 @@ class Departures:
 
     def until_gone(self) -> None:
         """Return when all are gone; Timeout if their grace period has long passed."""
-        grace = min(max(victim.place.get("grace_s", 0) for victim in self._victims), LONGEST_GRACE_S)
-        what = f"{', '.join(victim.instance for victim in self._victims)} is gone"
-        until(self.poll, max(GONE_S, grace + GONE_S / 2), what, every=0.05)
+        longest_grace_s = max(victim.place.get("grace_s", 0) for victim in self._victims)
+        grace_s = min(longest_grace_s, LONGEST_GRACE_S)
+        margin_s = GONE_S / 2
+        names = ", ".join(victim.instance for victim in self._victims)
+        until(self.poll, max(GONE_S, grace_s + margin_s), f"{names} is gone", every=0.05)
 
     def staying(self) -> list[Victim]:
         """Return the pods that were not terminating at the last poll."""
@@ -109,14 +120,15 @@ class Departures:
     @property
     def t0(self) -> int:
         """The earliest time (`time.monotonic_ns()`) at which one of them can have begun to terminate."""
-        return min(after for after, _ in self._ending.values())
+        return min(span.earliest for span in self._ending.values())
 
     def proof(self) -> dict[str, Any]:
         """Return the proof that each is gone: its UID and the time bracket of its end. Only valid once all are gone."""
-        latest = next(before for after, before in self._ending.values() if after == self.t0)
-        return {"victims": [self._entry(victim) for victim in self._victims], "bracket": bracket(self.t0, latest)}
+        first = next(span for span in self._ending.values() if span.earliest == self.t0)
+        evidence = [self._evidence_of(victim) for victim in self._victims]
+        return {"victims": evidence, "bracket": bracket(first.earliest, first.latest)}
 
-    def _entry(self, victim: Victim) -> dict[str, Any]:
+    def _evidence_of(self, victim: Victim) -> dict[str, Any]:
         ending, gone = self._ending[victim.instance], self._gone[victim.instance]
         return {
             "instance": victim.instance,
@@ -131,8 +143,8 @@ class Departures:
     def _poll_pod(self, victim: Victim) -> None:
         asking = time.monotonic_ns()
         pod_state = state(self._target, victim)
-        interval = Span(self._asked[victim.instance], time.monotonic_ns())
-        self._asked[victim.instance] = asking
+        interval = Span(self._last_polled[victim.instance], time.monotonic_ns())
+        self._last_polled[victim.instance] = asking
         if pod_state != "there":
             self._ending.setdefault(victim.instance, interval)
         if pod_state == "gone":
@@ -180,12 +192,12 @@ class PodDelete(PodFault):
         """Delete every victim and return once the API no longer has any of these pods."""
         departures = Departures(self._target, victims)
         for victim in victims:
-            delete(self._target, victim, 0 if self._force else None)
+            delete(self._target, victim, grace_s=0 if self._force else None)
         departures.until_gone()
         return Effect("pod-delete", victims, departures.t0, {**departures.proof(), "force": self._force})
 
 
 def delete(target: KubernetesTarget, victim: Victim, grace_s: int | None = None) -> None:
-    """Delete a victim's pod; see `changes.delete_pod`."""
+    """Delete a victim's pod, but no successor of the same name. Without `grace_s`, the pod's own period applies."""
     place = victim.place
     changes.delete_pod(target.api, place["namespace"], place["name"], place["uid"], grace_s)

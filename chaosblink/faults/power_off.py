@@ -1,7 +1,7 @@
 """Power-off: a server dies behind a partition, so that its kernel cannot reset any connection.
 
-Its clients then hang as they do when a machine loses power, whereas a plain kill resets their connections at once. t0
-is the moment from which the outage is measured.
+Its clients then hang as they do when a machine loses power, whereas a plain kill resets their connections at once. The
+engine calls `hit`, and later undoes the states in `leaves`. `traits` describe the fault to the rest of the engine.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _SILENCE_S = 1.0
 
 
 class PowerOff(Isolate):
-    """A freeze, a partition and a kill, in this order. t0 is when the freeze was asked for."""
+    """A freeze, a partition and a kill, in this order. The outage is measured from the request for the freeze."""
 
     needs = Needs.NAMESPACES
     name = "power-off"
@@ -48,15 +48,16 @@ class PowerOff(Isolate):
     def hit(self, servers: Servers) -> Span:
         asked = time.monotonic_ns()
         servers.halt()  # otherwise the kernel would deliver later what the server sends behind the partition
-        cut = max(network.apply().latest for network in servers.networks)
+        all_cut_at = max(network.apply().latest for network in servers.networks)
         servers.kill()
         servers.check_clients()
         for network in servers.networks:
             network.prove_partition()
             network.prove_drop(asked, FIRST_DROP_S)
-        return Span(asked, cut)
+        return Span(asked, all_cut_at)
 
     def check_clients(self, _target: Target, instance: Instance) -> str:
+        """Raise FaultError unless the server is silent. Return a remark for the user if a forwarder is in between."""
         remark = f"a forwarder still accepts connections for {instance.name}, so TCP timeouts cannot help there"
         return remark if check_silent(instance) else ""
 
@@ -69,7 +70,8 @@ def check_silent(instance: Instance) -> bool:
             accepted = True
             link.recv(1)
     except OSError as error:
-        if not isinstance(error, ConnectionError):
+        is_refused_or_reset = isinstance(error, ConnectionError)
+        if not is_refused_or_reset:  # typically a timeout, which is the silence that we want
             return accepted
     why = "a tunnel or forwarder on the way ends their connections, so name an address that leads to the server itself"
     raise FaultError(f"{instance.name} is not silent for the run's clients: {why}")

@@ -1,6 +1,7 @@
 """Rolling restart: replace every pod of a workload, as `kubectl rollout restart` does.
 
-The victims are the old pods. If a platform file names only pods and no workload, they are deleted one by one.
+The victims are the old pods, and `Departures` records when each of them ends. If the user's platform file names only
+pods and no workload, they are deleted one by one.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ ROLLED_OUT_S = 180.0
 
 
 class RollingRestart(PodFault):
-    """Replace one pod after another, each ready before the next. t0 is when the first victim began to terminate."""
+    """Replace one pod after another, each ready before the next. The first pod's termination dates the fault."""
 
     traits = Traits(right="pod-delete")
 
@@ -38,11 +39,11 @@ class RollingRestart(PodFault):
             departures.until_gone()
         except Timeout:
             raise FaultError(f"rolling-restart: {', '.join(departures.left())} was not replaced") from None
-        done = [name for _, _, name in workloads(victims)]
+        done = [workload.name for workload in workloads(victims)]
         return Effect("rolling-restart", victims, departures.t0, {**departures.proof(), "rolled_out": done})
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        """Return incomplete rollouts, what they lack, and pods that are still terminating."""
+        """Return a line for each incomplete rollout, each server that is down, and each pod that still terminates."""
         behind = [f"{each.name} is not rolled out" for each in workloads(victims) if not self._is_complete(each)]
         return behind + super().residue(victims)
 
@@ -50,7 +51,11 @@ class RollingRestart(PodFault):
         """Delete the pods as an operator does: the leader last, and each when all servers are back in service."""
         instances = {each.name: each for each in self._target.instances(victims[0].place["component"])}
         component = components.of(self._target, victims[0].place["component"])
-        for victim in sorted(victims, key=lambda each: component.role(instances[each.instance]) == component.leading):
+
+        def is_leader(victim: Victim) -> bool:
+            return component.role(instances[victim.instance]) == component.leading
+
+        for victim in sorted(victims, key=is_leader):
             departures.poll()
             delete(self._target, victim)
 
@@ -61,8 +66,10 @@ class RollingRestart(PodFault):
             until(replaced, LONGEST_GRACE_S + ROLLED_OUT_S, f"{victim.instance} is replaced", every=0.5)
 
     def _rolled_out(self, workload: WorkloadName, departures: Departures) -> bool:
+        """Return whether the rollout is complete, and meanwhile keep the record of the old pods' ends up to date."""
         departures.poll()
         return self._is_complete(workload)
 
     def _is_complete(self, workload: WorkloadName) -> bool:
-        return progress(changes.workload(self._target.api, *workload)).whole
+        manifest = changes.workload(self._target.api, *workload)
+        return progress(manifest).whole

@@ -1,7 +1,9 @@
 """The base class of the faults that work everywhere: on local processes, on hosts behind ssh and in pods.
 
-A subclass breaks its victims only through the verbs of `Servers` and `Network` (see `verbs`), such as `kill` or
-`plan_partition`. Each place implements those verbs, so it can also undo the fault and look for its traces.
+A subclass breaks its victims only through verbs, the methods of `Servers` and `Network`, such as `kill` or
+`plan_partition`. Each of those three environments implements the verbs, so it can also undo the fault and look for its
+traces. A proof is the evidence, as JSON, that the fault took effect. In a cluster, an agent (our pod on each node)
+injects the fault for the run.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ class ServerFault:
     name: str
     traits: Traits
     leaves: tuple[Leftover, ...]
-    """What its verbs leave behind, in the order of the undo."""
+    """The states that it leaves behind, such as frozen processes, in the order in which they are undone."""
     stays_down = False
     """Whether a dead victim starts again only when the fault ends."""
     checks_clients = False
@@ -46,7 +48,7 @@ class ServerFault:
         """The arguments that its proof repeats."""
 
     def prepare(self, servers: Servers) -> None:
-        """Do what takes time, before the fault's moment."""
+        """Do the slow preparations, such as planning firewall rules, so that `hit` can be dated exactly."""
 
     def hit(self, servers: Servers) -> Span:
         """Break the servers, prove it, and return when the first effect came."""
@@ -62,14 +64,20 @@ class ServerFault:
 
     @classmethod
     def host_lacks(cls, _server: HostedServer) -> str:
-        """Return why a server outside a cluster does not allow the fault, apart from what its basic faults need."""
+        """Return why a server's host does not allow the fault; empty if it does.
+
+        The faults in `traits.builds_on`, such as `kill`, are checked separately.
+        """
         return ""
 
     def check_victims(self, victims: list[Victim], selector: str) -> None:
         """Raise FaultError if these servers of a platform file cannot be hit together."""
 
     def check_clients(self, _target: Target, _instance: Instance) -> str:
-        """Raise FaultError unless the run's clients meet the fault as they should; return a remark for the user."""
+        """Raise FaultError if the fault affects the run's clients wrongly, as when a tunnel bypasses it.
+
+        Return a remark for the user, or nothing.
+        """
         return ""
 
     def inject(self, victims: list[Victim]) -> Effect:

@@ -1,7 +1,8 @@
-"""A sidecar is a program in a server's network namespace that keeps up a fault for as long as it runs.
+"""Starts, finds and stops a sidecar: a helper program that keeps up a fault, such as a slow disk, while it runs.
 
-It counts as one of the server's processes: it is found without a record, and ends when the platform is removed. In a
-cluster it ends with its agent, and its command line names the pod.
+It is no Kubernetes sidecar. It runs in the network namespace of one server (an instance). On a local platform it thus
+counts as one of the server's processes: it is found without a record, and ends when the platform is removed. In a
+cluster it is a process of our agent on the node, and its command line names the server's pod.
 """
 
 from __future__ import annotations
@@ -41,7 +42,9 @@ class Sidecar:
             raise FaultError(f"{instance.name} already has such a fault: revert that first")
         file = Path(__file__).with_name("sidecars") / self.program
         entering = ["nsenter", f"--net={self._network(instance)}"]
-        command = [*entering, "setsid", "--fork", sys.executable, "-IS", f"-Xfor={instance.name}", file, *arguments]
+        detaching = ["setsid", "--fork"]
+        python = [sys.executable, "-IS", f"-Xfor={instance.name}"]  # Python ignores this -X, but `running` looks for it
+        command = [*entering, *detaching, *python, file, *arguments]
         with subprocess.Popen(
             list(map(str, command)),
             env=minimal(),
@@ -51,7 +54,8 @@ class Sidecar:
             text=True,
         ) as process:
             assert process.stdout is not None
-            if not select.select([process.stdout], [], [], READY_S)[0]:
+            readable, _, _ = select.select([process.stdout], [], [], READY_S)
+            if not readable:
                 raise FaultError(f"no effect on {instance.name} within {READY_S:g} s: is it under load?")
             line = process.stdout.readline().strip()
         if not line.startswith("ok"):
@@ -60,13 +64,16 @@ class Sidecar:
 
     def running(self, instance: Instance) -> dict[int, int]:
         """Return pid and start tick of this program beside an instance."""
-        pids, markers = [], [f"/{Path(self.program).name}\0"]
-        if in_pod := self.target.kind == "node":  # there it belongs to the agent, and not to the server
+        markers = [f"/{Path(self.program).name}\0"]  # /proc ends each word of a command line with a zero byte
+        is_in_agent = self.target.kind == "node"
+        if is_in_agent:  # the program is none of the server's processes, so search all for the server's name
             markers.append(f"\0-Xfor={instance.name}\0")
-        for pid in psutil.pids() if in_pod else self.target.processes(instance):
+        candidates = psutil.pids() if is_in_agent else self.target.processes(instance)
+        pids = []
+        for pid in candidates:
             with contextlib.suppress(OSError):
                 command = Path(f"/proc/{pid}/cmdline").read_bytes()
-                if all(sign.encode() in command for sign in markers):
+                if all(marker.encode() in command for marker in markers):
                     pids.append(pid)
         return processes.living(pids)
 

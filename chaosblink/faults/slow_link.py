@@ -1,7 +1,8 @@
 """Delay: the packets that a server sends are late. Firewall rules choose them, and netem holds them back.
 
-`network.run` calls the shell functions of netem.sh in the victim's network. t0 is the moment from which the outage is
-measured.
+The engine calls `prepare` and then `hit`. `network.run` calls the shell functions of netem.sh in the victim's network:
+`lacks_netem` prints what the machine lacks, `add_queues` adds the qdiscs, and `delayed` prints netem's packet count.
+`traits` describe the fault to the rest of the engine, and their `cards` let a series of random faults draw it.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ LONGEST_MS = 2000
 
 
 class Delay(ServerFault):
-    """A slow link, proven by netem's counter and an answer's time. t0 is the earliest moment of a late packet."""
+    """A slow link, proven by netem's counter and by the time that the server takes to answer."""
 
     needs = Needs.NAMESPACES
     name = "delay"
@@ -40,7 +41,7 @@ class Delay(ServerFault):
     checks_clients = True
     script = script("netem")
     traits = Traits(
-        cards=(Card(5, {"ms": 100}, not_on=("hosts", "kubernetes")),),
+        cards=(Card(place=5, arguments={"ms": 100}, not_on=("hosts", "kubernetes")),),
         builds_on=("isolate",),
         consent="A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
         on_request=True,
@@ -53,11 +54,13 @@ class Delay(ServerFault):
         self.settings = {"ms": whole_number("delay: ms", ms, 1, LONGEST_MS)}
 
     def variables(self, victim: Victim) -> dict[str, object]:
+        """Return the variables of netem.sh, and the names of its functions that undo the delay and look for traces."""
         return {**self.settings, "handle": _handle(victim), "link_undo": "remove_delay", "link_traces": "delay_traces"}
 
     def prepare(self, servers: Servers) -> None:
         for network in servers.networks:
-            network.plan_share([rules.OUTBOUND], queue=f"{_handle(network.victim)}:2")
+            delayed_class = f"{_handle(network.victim)}:2"  # `add_queues` attaches netem to this tc class
+            network.plan_share([rules.OUTBOUND], queue=delayed_class)
             if lacking := network.run("lacks_netem"):
                 raise FaultError(f"{network.victim.instance} needs {lacking}")
             network.run("add_queues")
@@ -75,32 +78,39 @@ class Delay(ServerFault):
 
     def check_victims(self, victims: list[Victim], selector: str) -> None:
         """Raise FaultError if two victims share a machine, whose devices take only one qdisc."""
-        if len({each.place["network"].get("id", each.instance) for each in victims}) < len(victims):
+        networks = {victim.place["network"].get("id", victim.instance) for victim in victims}
+        if len(networks) < len(victims):
             raise FaultError(f"only one server of a machine can have a slow link at a time, and {selector} has several")
 
     @classmethod
     def host_lacks(cls, server: HostedServer) -> str:
+        """Return why a server's host cannot delay its packets; empty if it can."""
         try:
             lacking = server.in_network(server.network(), f"spared_devices=lo\n{cls.script}lacks_netem")
         except PlatformError as error:
-            return reworded(str(error), "isolate", cls.name)
-        return lacking and f"{cls.name} of {server.name} needs {lacking}"
+            return reworded(str(error), basic="isolate", name=cls.name)
+        return f"{cls.name} of {server.name} needs {lacking}" if lacking else ""
 
 
 def _handle(victim: Victim) -> str:
-    """Return the handle of this fault's qdisc, so that its undo removes no other. The kernel's own start at 8001."""
-    return f"7{victim.place.get('token', 'cb0')[:3]}"
+    """Return the handle of this fault's qdisc, so that its undo removes no other.
+
+    It has four hex digits, and begins with 7 because the kernel's own handles start at 8001.
+    """
+    token = victim.place.get("token", "cb0")  # only a victim on a host has a token, which is random hex
+    return f"7{token[:3]}"
 
 
 def first_delay(name: str, run: Callable[[str], str]) -> dict[str, int]:
     """Wait until netem has passed on a packet, and return its count. `run` knows the functions of netem.sh."""
-    return {"delayed": until(lambda: int(run("delayed") or 0), FIRST_DROP_S, f"a packet of {name} is late", every=0.1)}
+    packets = until(lambda: int(run("delayed") or 0), FIRST_DROP_S, f"a packet of {name} is late", every=0.1)
+    return {"delayed": packets}
 
 
 def check_late(target: Target, instance: Instance, ms: int) -> None:
     """Raise FaultError if a server answers this machine in less than `ms`.
 
-    A forwarder accepts connections without the server, so the server's own answer decides then.
+    A slow TCP handshake is proof enough. A fast one may come from a port forwarder, so we then time a real request.
     """
 
     def connect() -> None:
@@ -109,7 +119,9 @@ def check_late(target: Target, instance: Instance, ms: int) -> None:
 
     if not instance.port or _took_ms(connect) >= ms:
         return
-    if (took := _took_ms(partial(components.of(target, instance.component).role, instance))) < ms:
+    component = components.of(target, instance.component)
+    took = _took_ms(partial(component.role, instance))
+    if took < ms:
         why = "they seem to come from its own machine, as through a tunnel that ends there"
         raise FaultError(f"{instance.name} still answers the run's clients in {took:.0f} ms: {why}")
 

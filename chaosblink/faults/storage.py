@@ -46,7 +46,9 @@ def functions(component: str) -> str:
 
 
 def ask(component: str, pids: Iterable[int], command: str, **variables: object) -> str:
-    """Run one of these functions for a server on this machine."""
-    definitions = assigned(roots=" ".join(map(str, pids)), **variables) + 'all_pids() { with_descendants "$roots"; }\n'
-    with Shell(Host()) as shell:
-        return shell.run(f"{script('timer')}{definitions}{functions(component)}{command} 2>/dev/null || :", _WITHIN_S)
+    """Run a disk function for the local server with these `pids`, and return its output. A failure is ignored."""
+    definitions = assigned(roots=" ".join(map(str, pids)), **variables)
+    definitions += 'all_pids() { with_descendants "$roots"; }\n'  # the functions find the server's processes by this
+    text = f"{script('timer')}{definitions}{functions(component)}{command} 2>/dev/null || :"
+    with Shell(Host()) as shell:  # a host without a name is this machine
+        return shell.run(text, _WITHIN_S)

@@ -1,7 +1,7 @@
 """Switchover: ask a leader to hand over, as before maintenance. It keeps running and follows its successor.
 
-A component's `hand_over` setting says how: by a signal or by a command. t0 is the moment from which the outage is
-measured.
+A component is a kind of server, such as a database, and its setting `hand_over` says how to ask: by a signal or by a
+command. The victim is the leader. t0 is the moment from which the outage is measured.
 """
 
 from __future__ import annotations
@@ -19,14 +19,15 @@ from chaosblink.recording.traits import Traits
 from chaosblink.system import processes
 
 SIGNAL = "SIGUSR1"
-"""As a description's `hand_over`: the leader's main process hands over when it gets this signal."""
+"""As the value of `hand_over`: the leader's main process hands over when it gets this signal."""
 ENDS_WITHIN_S = 120.0
 """Seconds after which a `hand_over` command counts as failed."""
 
 
 def way_to_hand_over(target: Target, component: str) -> str:
     """Return the command or signal that makes a component's leader hand over; FaultError if there is none."""
-    if not (way := target.services().get(component, Service()).value("hand_over")):
+    service = target.services().get(component, Service())
+    if not (way := service.value("hand_over")):
         raise FaultError(f"the platform file names no command for it: add {component}.hand_over")
     return way
 
@@ -54,7 +55,8 @@ class Switchover(LeaderChange):
         """Ask every victim to hand over. The caller checks which server leads afterwards."""
         proofs: list[dict[str, Any]] = []
         for victim in victims:
-            with processes.held({victim.pid: victim.processes[victim.pid]}) as handles:
+            main_process = {victim.pid: victim.processes[victim.pid]}  # with its start tick, in case the pid is reused
+            with processes.held(main_process) as handles:
                 if not handles:
                     raise FaultError(f"switchover: {victim.instance} ended before it was asked")
                 signalled = time.monotonic_ns()
@@ -64,13 +66,16 @@ class Switchover(LeaderChange):
 
 
 class ByCommand(LeaderChange):
-    """The description's command runs in the leader's container or on its machine. t0 is when it was sent."""
+    """Run the `hand_over` command in the leader's container or on its machine. t0 is when it was sent.
+
+    This is a mixin: the base class for pods or for hosts sets `_target` and finds the victims.
+    """
 
     _target: Any
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Run the command and wait for its end. The caller checks which server leads afterwards."""
-        from chaosblink import components  # an agent needs none
+        from chaosblink import components  # imported late, because our agents on a cluster's nodes do not need it
 
         [victim] = victims
         name = victim.place["component"]

@@ -1,8 +1,8 @@
 """The operations from which a `ServerFault` is built: signal or trace a server, filter its packets, or run a script.
 
 They are called verbs, and let one fault work in every place. `local_verbs` implements them for processes on this
-machine, which includes the pods on a node agent's node. `injection/hosted` implements them with a shell on each
-victim's host. Each verb adds its evidence to the proof, the JSON that shows that the fault took effect.
+machine, which for our agent on a Kubernetes node includes that node's pods. `injection/hosted` implements them with a
+shell on each victim's host. Each verb adds its evidence to the proof, the JSON that shows that the fault took effect.
 """
 
 from __future__ import annotations
@@ -17,8 +17,9 @@ from chaosblink.platforms.hosts.rules import Direction
 from chaosblink.waiting import Timeout, until
 
 NOT_CONNECTED = "has no direct connection to a follower; replication through a proxy or NAT cannot be held back"
-"""The rest of a sentence about a server that cannot be hit, like `NO_FILES`."""
+"""Follows a server's name in the error that refuses the fault `lag`."""
 NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
+"""Follows a server's name in the error that refuses the fault `full-disk`."""
 
 
 class Leftover(Enum):
@@ -56,7 +57,7 @@ class FaultDescription(Protocol):
 
 
 class Network(Protocol):
-    """The network of one victim. A fault plans rules in one of three ways before its moment, and then applies them."""
+    """The network of one victim. A fault calls one of the three `plan_` methods, then `apply`, then the proofs."""
 
     victim: Victim
     evidence: dict[str, Any]
@@ -75,7 +76,7 @@ class Network(Protocol):
         """Apply the planned rules."""
 
     def prove_drop(self, after: int, within: float) -> Span:
-        """Wait until the rules have dropped a packet."""
+        """Wait up to `within` seconds until the rules, which were applied `after` (ns), have dropped a packet."""
 
     def prove_partition(self) -> None:
         """Raise FaultError if it still reaches a peer, or the run's clients are on the wrong side."""
@@ -115,22 +116,27 @@ class Servers(Protocol):
 
 
 def first_drop(name: str, count: Callable[[], int | None], after: int, within: float, every: float) -> dict[str, int]:
-    """Poll a partition's drop counter, and return the proof: the first drop came after the last reading of 0."""
+    """Poll the drop counter of the server `name`, and return the proof with the interval of the first drop.
+
+    `after` (ns) is when the rules were applied. `within` and `every` are in seconds.
+    """
+    last_zero_at = after
 
     def dropped() -> int:
-        nonlocal after
+        nonlocal last_zero_at
         asked_at = time.monotonic_ns()
-        if not (packets := count() or 0):
-            after = asked_at
+        packets = count() or 0
+        if not packets:
+            last_zero_at = asked_at
         return packets
 
     try:
         packets = until(dropped, within, f"a packet of {name} is dropped", every=every)
     except Timeout as timeout:
         raise FaultError(str(timeout)) from None
-    return {"dropped": packets, "first_drop_after": after, "first_drop_before": time.monotonic_ns()}
+    return {"dropped": packets, "first_drop_after": last_zero_at, "first_drop_before": time.monotonic_ns()}
 
 
 def reworded(why: str, basic: str, name: str) -> str:
-    """Replace the name of the `basic` fault at the start of its refusal with `name`, a fault that builds on it."""
+    """Reword the refusal of a `basic` fault for one that builds on it: "isolate needs nft" becomes "lag needs nft"."""
     return name + why.removeprefix(basic) if why.startswith(basic) else why

@@ -3,6 +3,8 @@
 It keeps strace attached to all processes in the network namespace with the inode NAMESPACE, also after a restart.
 strace applies INJECTION, such as `error=ENOSPC`, to the system CALLS. With FOLDER, it hits only the files that are in
 it when strace attaches. Each FILE is a further path, as the processes see it.
+
+The disk faults start this program, wait for its line `ok CALL`, and end it with SIGTERM.
 """
 
 from __future__ import annotations
@@ -18,18 +20,20 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-LOOK_S = 0.25
+POLL_S = 0.25
 """Seconds between two searches for a restarted server."""
 HIT = re.compile(r"(\w+)(?:\(| resumed>).*\((?:INJECTED|DELAYED)\)")
-"""Matches a line of strace's output about a call that it has failed or delayed."""
+"""Matches a line of strace's output about a call that it has failed or delayed: `fsync(0x7) = 0 (DELAYED)`."""
 
 
 def tracer_of(pid: int) -> int:
     """Return the pid of the process that traces this one; 0 if there is none."""
     try:
-        return int(Path(f"/proc/{pid}/status").read_bytes().partition(b"\nTracerPid:")[2].split()[0])
+        status = Path(f"/proc/{pid}/status").read_bytes()
     except OSError:
         return 0
+    _, _, after_label = status.partition(b"\nTracerPid:")
+    return int(after_label.split()[0])
 
 
 def members(namespace: int) -> set[int]:
@@ -50,37 +54,40 @@ def report(lines: Iterable[str], reported: threading.Event) -> None:
             print("ok", hit[1], flush=True)
 
 
-def main(namespace: str, calls: str, injection: str, folder: str = "", *named: str) -> None:
-    """Attach until SIGTERM arrives, and again whenever a process is not traced."""
-    inode, reported = int(namespace), threading.Event()
+def main(namespace: str, calls: str, injection: str, folder: str = "", *single_files: str) -> None:
+    """Keep strace attached until SIGTERM arrives, and restart it whenever a process is not traced."""
+    inode = int(namespace)
+    reported = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    # raw: strace never reads what is written, which may be secret
-    command = ["setpriv", "--pdeathsig", "KILL", "strace", "-fqq", "--signal=none", "--raw=all"]
+    command = ["setpriv", "--pdeathsig", "KILL"]  # strace must not outlive this program
+    command += ["strace", "-fqq", "--signal=none", "--raw=all"]  # raw: it never reads the data, which may be secret
     command += [f"--trace={calls}", f"--inject={calls}:{injection}"]
     while True:
         files = [folder, *(file for file in Path(folder).rglob("*") if not file.is_symlink())] if folder else []
-        chosen = [*(f"-P{file}" for file in (*files, *named)), *(f"-p{pid}" for pid in members(inode))]
-        strace = subprocess.Popen([*command, *chosen], stderr=subprocess.PIPE, text=True, errors="replace")
+        paths = [f"-P{file}" for file in (*files, *single_files)]
+        pids = [f"-p{pid}" for pid in members(inode)]
+        strace = subprocess.Popen([*command, *paths, *pids], stderr=subprocess.PIPE, text=True, errors="replace")
         try:
             threading.Thread(target=report, args=(strace.stderr, reported), daemon=True).start()
-            until_one_escapes(strace, inode)
+            wait_for_untraced_process(strace, inode)
         finally:
             strace.terminate()
             strace.wait()
 
 
-def until_one_escapes(strace: subprocess.Popen[str], namespace: int) -> None:
+def wait_for_untraced_process(strace: subprocess.Popen[str], namespace: int) -> None:
     """Wait until strace has ended, or has attached and misses a process twice in a row."""
     untraced_before: set[int] = set()
     while True:
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
         if strace.poll() is not None:
             return
         pids = members(namespace) - {strace.pid}
         untraced = {pid for pid in pids if not tracer_of(pid)}
         if untraced & untraced_before:
             return
-        untraced_before = untraced if untraced != pids else set()
+        has_attached = untraced != pids
+        untraced_before = untraced if has_attached else set()
 
 
 if __name__ == "__main__":

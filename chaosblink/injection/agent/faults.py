@@ -33,7 +33,7 @@ class NodeDriver(faults.Driver):
 
 
 class _InPods(LocalVerbs):
-    """The verbs for a pod. Its network outlives the server's container, and so does a partition."""
+    """Kills, freezes and cuts off the server in a pod. A partition outlives the container, like the pod's network."""
 
     remedy = "; a partition spares the addresses of the victim's node, so move the victim to another node"
 
@@ -54,12 +54,15 @@ class _InPods(LocalVerbs):
 
     def _keep_down(self) -> None:
         """Wait until no process of the victims runs; `just_before` has already held them."""
-        for _, instance, evidence in self._with_evidence:  # a kubelet's probe may be entering the container just now
+        # One check is not enough, because a kubelet's probe may be entering the container just now.
+        for _, instance, evidence in self._tracked:
             until(partial(self._is_empty, instance), DEATH_S, f"no process of {instance.name} runs", every=0.01)
             evidence["held_down"] = True
 
     def _residue_of(self, leftover: Leftover, network: LocalNetwork) -> list[str]:
-        if leftover is Leftover.DEAD and self._fault.stays_down and cast(Node, self._target).is_held(network.instance):
+        """Return the traces of the fault on one victim. A hold that is still in place is such a trace."""
+        may_be_held = leftover is Leftover.DEAD and self._fault.stays_down
+        if may_be_held and cast(Node, self._target).is_held(network.instance):
             return [f"{network.instance.name} is held down"]
         return super()._residue_of(leftover, network)
 
