@@ -1,7 +1,7 @@
 """Opens the platform under test, and returns it as a `Target`.
 
-A place is where a platform's servers run. The engine's own place is `file`, for the servers of a platform file;
-plug-ins add others, such as `local` and `kind`.
+A place is where a platform's servers run. The engine's own place is `file`, for the servers that the user
+describes in a platform file. Plug-ins add others, such as `local` and `kind`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ NAME_A_FILE = "name your servers with --platform FILE; `chaosblink describe` pri
 
 
 def in_cluster(target: Target) -> TypeGuard[KubernetesTarget]:
-    """Return whether the platform runs in a cluster; the client of its API takes half a second of CPU to import."""
+    """Return whether the platform runs in a cluster. Unlike `isinstance`, this avoids the slow import of its API."""
     return target.kind == "kubernetes"
 
 
@@ -44,8 +44,10 @@ def open_target(name: str | None = None) -> Target:
     The place is an entry point of `chaosblink.places`: `file` while a platform file is in use, else the one that TARGET
     names. It raises PlatformError if the platform does not exist, cannot be reached or does not allow chaos.
     """
-    place = "file" if os.environ.get(DESCRIPTION) else os.environ.get(TARGET, "local")
+    uses_platform_file = bool(os.environ.get(DESCRIPTION))
+    place = "file" if uses_platform_file else os.environ.get(TARGET, "local")
     if place not in plugins.installed("places"):
         raise PlatformError(NAME_A_FILE)
-    target: Target = plugins.load("places", place)(name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME)
+    open_place = plugins.load("places", place)
+    target: Target = open_place(name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME)
     return target

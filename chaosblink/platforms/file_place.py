@@ -1,5 +1,8 @@
 """Opens the platform that a platform file describes, in any process of a run.
 
+A platform file is the YAML in which the user describes their servers. Only the code for its kind of servers is
+imported, because the client of a cluster is slow to load.
+
 The environment variable DESCRIPTION names a file. In a cluster, that is the platform file itself. Elsewhere it is the
 summary that the run's first process has written.
 """
@@ -17,7 +20,8 @@ from chaosblink.system.environment import DESCRIPTION
 def open_file(name: str) -> Target:
     """Return the target for the file's pods, or for its containers, machines and processes."""
     file = Path(os.environ[DESCRIPTION])
-    if file.name != SUMMARY:
+    is_in_cluster = file.name != SUMMARY
+    if is_in_cluster:
         from chaosblink.platforms.kubernetes.described import open_cluster
 
         return open_cluster(name)

@@ -3,6 +3,9 @@
 A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
 `Part`. The file's `paths` are HTTP requests to the user's own application. This class turns both into `Service`s for
 the clients, keeps their secrets in private files, and removes those secrets from logs.
+
+A target is the running platform under test. A `Service` has a component's address, its plain `settings`, and the
+`files` with its secrets. A run's first process calls `look_up_services`, and all others get the result as JSON.
 """
 
 from __future__ import annotations
@@ -84,11 +87,17 @@ class FileTarget(Target):
 
     def _without_secrets(self, name: str, service: Service) -> Service:
         """Move each setting that holds a secret to a private file, because a run's folder records the settings."""
-        shown, files = redaction.redacted_values(service.settings), dict(service.files)
-        for key in (each for each in _MAY_HOLD_SECRETS if shown.get(each) != service.settings.get(each)):
-            write_private(file := self._private / f"{name.replace('/', '-')}-{key}", service.settings[key].encode())
-            service, files[key] = replace(service, settings=service.settings | {key: shown[key]}), str(file)
-        return replace(service, files=files)
+        redacted = redaction.redacted_values(service.settings)
+        settings = dict(service.settings)
+        files = dict(service.files)
+        for key in _MAY_HOLD_SECRETS:
+            holds_secret = redacted.get(key) != settings.get(key)
+            if holds_secret:
+                file = self._private / f"{name.replace('/', '-')}-{key}"
+                write_private(file, settings[key].encode())
+                files[key] = str(file)  # `Service.value` prefers the file to the setting
+                settings[key] = redacted[key]
+        return replace(service, settings=settings, files=files)
 
     def _header_secret(self, key: str, source: str) -> str:
         """Return the secret in a header of a path; `key` names that header in a PlatformError."""
@@ -97,7 +106,8 @@ class FileTarget(Target):
     def use_services(self, looked_up: dict[str, Any]) -> Services:
         """Return the services from the JSON of `look_up_services`, and set the variables that their clients need."""
         services = {name: Service(**service) for name, service in looked_up.items()}
-        for variable in (BY_ADDRESS, UNVERIFIED):  # this process may have opened another platform before
+        # These variables change how clients verify TLS, and may be left from a platform that was opened before.
+        for variable in (BY_ADDRESS, UNVERIFIED):
             os.environ.pop(variable, None)
         os.environ.update(platform_file.environment(services))
         _remember_secrets(services)

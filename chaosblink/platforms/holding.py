@@ -9,8 +9,8 @@ from chaosblink.system.holder import is_held_for_us
 
 
 def holding(target: Target) -> AbstractContextManager[None]:
-    """Use the platform as part of the run that started this process, else hold the platform meanwhile.
+    """Return a context that locks the platform against other runs; PlatformError if one has it already.
 
-    PlatformError while another run holds it.
+    If this process is a child of the run that has the lock, the context does nothing.
     """
     return nullcontext() if is_held_for_us(target.state) else target.hold()

@@ -1,4 +1,8 @@
-"""Makes the log of a user's server fit for a run's folder: bounded, and without secrets or the users' data."""
+"""Cleans the log of a user's server before it is stored with a run's results: bounded, and without secrets or data.
+
+Databases quote statements, rows and commands in their logs, and those may hold customers' data. The patterns below
+cover the plain, CSV and JSON logs of PostgreSQL, and the logs of Redis. `cleaned` is the entry point.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.redaction import LEFT_OUT
 
 READ = 8_000_000
-"""The most bytes that are fetched of one server's log in one round."""
+"""The most bytes that are fetched of one server's log for one execution of an experiment."""
 KEPT = 500_000
 """The most characters that are kept of them: half from the beginning, where the fault is, and half from the end."""
 _LEVEL = r"\b(?:DEBUG\d?|INFO|NOTICE|WARNING|ERROR|LOG|FATAL|PANIC|HINT)"
@@ -41,9 +45,12 @@ _QUOTED = re.compile(rf'(?P<name>\b(?:{_NAMED}) "[^"\n]*"(?: changed to "[^"\n]*
 _CONTINUES = re.compile(r"(?:\S+ |.{0,100}?\]: (?:\[[\d-]+\] )?)?(?:\t|#011| {4})")
 """A further line of a message is indented, perhaps after the time or name that a collector has added."""
 _CSV = re.compile(rf"(?:\S+Z )?(?=\d{{4}}-[\d-]+ [\d:.]+ [^\s,]+,.*,{_LEVEL},\w{{5}},)")
+"""Matches the start of a CSV record (a time, and later a level and an SQL state), and consumes a collector's time."""
+_CSV_LEVEL = 11
 _CSV_MESSAGE = 13
 """The column of the message in a CSV log. Statements and rows follow it."""
 _DATA_FIELDS = {"statement", "query", "internal_query", "detail", "context", "audit"}
+"""The fields of a JSON record that are left out."""
 _CRASH_DETAILS = re.compile(
     r"(BUG REPORT START.*?\n)[^\n]*------ [A-Z].*?(?:\n(?=[^\n]*(?:BUG REPORT END|oO0OoO0))|\Z)", re.DOTALL
 )
@@ -52,27 +59,35 @@ _CRASH_DETAILS = re.compile(
 
 def cleaned(log: str, secrets: Iterable[str]) -> str:
     """Return what may be kept of a log. It is cut only between lines, because half a secret would not be found."""
-    log = "\n".join(_own_messages(_CRASH_DETAILS.sub(r"\1", log)))
+    without_crash_details = _CRASH_DETAILS.sub(r"\1", log)
+    log = "\n".join(_lines_without_data(without_crash_details))
     if len(log) > KEPT:
-        first, last = log[: KEPT // 2].rpartition("\n")[0], log[-KEPT // 2 :].partition("\n")[2]
-        complete = last.rpartition("\n")[0]  # READ may have cut the last line
-        log = f"{first}\n[chaosblink: this log is too long, so parts are left out]\n{complete}"
-    return log.strip() and without_secrets(log.rstrip(), secrets) + "\n"
+        head = log[: KEPT // 2].rpartition("\n")[0]
+        tail = log[-KEPT // 2 :].partition("\n")[2]
+        tail = tail.rpartition("\n")[0]  # READ may have cut the last line
+        log = f"{head}\n[chaosblink: this log is too long, so parts are left out]\n{tail}"
+    if not log.strip():
+        return ""
+    return without_secrets(log.rstrip(), secrets) + "\n"
 
 
-def _own_messages(log: str) -> Iterator[str]:
+def _lines_without_data(log: str) -> Iterator[str]:
     """Yield the lines of a log without the statements, commands and rows that servers quote."""
-    lines, in_data = iter(log.split("\n")), False
+    lines = iter(log.split("\n"))
+    in_data = False  # whether the previous line had data, which indented lines may continue
     for line in lines:
         if in_data and _CONTINUES.match(line):
             continue
         if csv_prefix := _CSV.match(line):
-            line = line[: csv_prefix.end()] + _of_csv(line[csv_prefix.end() :], lines)
-        elif (record := _of_json(line)) is not None:
-            yield from filter(None, [record])
+            line = line[: csv_prefix.end()] + _csv_as_line(line[csv_prefix.end() :], lines)
+        elif (record := _json_without_data(line)) is not None:
+            if record:
+                yield record
             continue
-        data, message = _ONLY_DATA.search(line), _MESSAGE.search(line)
-        if data and not (message and message.start() < data.start()):
+        data = _ONLY_DATA.search(line)
+        message = _MESSAGE.search(line)
+        is_only_data = data and not (message and message.start() < data.start())
+        if is_only_data:
             in_data = True
             continue
         kept = line[: message.end()] + _without_data(line[message.end() :]) if message else _without_quotation(line)
@@ -89,28 +104,28 @@ def _without_data(message: str) -> str:
     return _QUOTED.sub(lambda found: found["name"] or LEFT_OUT, _without_quotation(message))
 
 
-def _of_csv(record: str, lines: Iterator[str]) -> str:
+def _csv_as_line(record: str, lines: Iterator[str]) -> str:
     """Return a CSV record as a plain line with its time, level and message; it may go on in further `lines`."""
-    while record.count('"') % 2 and (more := next(lines, None)) is not None:
+    while record.count('"') % 2 and (more := next(lines, None)) is not None:  # a quoted field is still open
         record += f" {more}"
     with suppress(csv.Error, IndexError):
         fields = next(csv.reader(io.StringIO(record, newline="")))
-        return f"{fields[0]} {fields[_CSV_MESSAGE - 2]}:  {fields[_CSV_MESSAGE]}"
+        return f"{fields[0]} {fields[_CSV_LEVEL]}:  {fields[_CSV_MESSAGE]}"
     return LEFT_OUT
 
 
-def _of_json(line: str) -> str | None:
-    """Return a database's JSON record without its data, and nothing of one that is cut. None for any other line."""
+def _json_without_data(line: str) -> str | None:
+    """Return a database's JSON record without its data; empty if it is incomplete, and None for any other line."""
     if '"error_severity"' not in line and '"logger":"pgaudit"' not in line:
         return None
     before, brace, rest = line.partition("{")
     try:
-        return before + json.dumps(json.loads(brace + rest, object_hook=_own_fields), separators=(",", ":"))
+        return before + json.dumps(json.loads(brace + rest, object_hook=_fields_without_data), separators=(",", ":"))
     except (ValueError, RecursionError):
         return ""
 
 
-def _own_fields(record: dict[str, Any]) -> dict[str, Any]:
+def _fields_without_data(record: dict[str, Any]) -> dict[str, Any]:
     kept = {name: value for name, value in record.items() if name not in _DATA_FIELDS}
     return kept | {name: _without_data(str(kept[name])) for name in ("message", "hint") if name in kept}
 
@@ -120,19 +135,21 @@ def secrets_of(services: Services) -> Iterator[str]:
     secret_files = [
         (service, name) for service in services.values() for name in service.files if name not in service.settings
     ]
-    present, files = (
-        [service.value(name) for service, name in secret_files],
-        [service.files[name] for service, name in secret_files],
-    )
-    for content in dict.fromkeys([*present, *(each for file in files for each in rotation.other_values(file))]):
-        yield from (line for line in content.splitlines() if not line.startswith("-----"))
+    current = [service.value(name) for service, name in secret_files]
+    # The user may have replaced a secret during the run.
+    rotated = [value for service, name in secret_files for value in rotation.other_values(service.files[name])]
+    for content in dict.fromkeys(current + rotated):
+        yield from (line for line in content.splitlines() if not line.startswith("-----"))  # no PEM delimiters
         with suppress(ValueError):
-            yield from _values(json.loads(content))
+            yield from _secret_values(json.loads(content))
 
 
-def _values(content: Any) -> Iterator[str]:
+def _secret_values(content: Any) -> Iterator[str]:
+    """Yield each text in a JSON value, and also its part that may be a secret by itself."""
     if isinstance(content, str):
-        yield from (content, content.rpartition(" ")[2], content.partition("=")[2].strip("="))  # `Token X`, `session=X`
+        yield content
+        yield content.rpartition(" ")[2]  # the X of `Token X`
+        yield content.partition("=")[2].strip("=")  # the X of `session=X`
     elif isinstance(content, dict | list):
         for each in content.values() if isinstance(content, dict) else content:
-            yield from _values(each)
+            yield from _secret_values(each)

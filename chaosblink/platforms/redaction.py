@@ -19,6 +19,7 @@ def without_secrets(text: str, known: Iterable[str] = ()) -> str:
 
 def _secrets() -> Iterator[bytes]:
     """Yield every secret of a platform that this process may have read, in all its encodings."""
+    # The secrets are mounted in our pod in a cluster, and are otherwise in each platform's state folder.
     for folder in (MOUNTED / "secrets", *state_root().glob("*/secrets")):
         with contextlib.suppress(OSError, ValueError):  # another user's, or half written
             for file in filter(Path.is_file, folder.iterdir()):
@@ -28,5 +29,9 @@ def _secrets() -> Iterator[bytes]:
 def _secrets_in(file: Path) -> set[bytes]:
     """Return a file's content; of a JSON file, also the members of its lists, such as the shares of a key."""
     content = file.read_bytes()
-    lists = [each for each in json.loads(content).values() if isinstance(each, list)] if file.suffix == ".json" else []
-    return {content, content.strip(), *(str(member).encode() for each in lists for member in each)}
+    secrets = {content, content.strip()}
+    if file.suffix == ".json":
+        for value in json.loads(content).values():
+            if isinstance(value, list):
+                secrets.update(str(member).encode() for member in value)
+    return secrets

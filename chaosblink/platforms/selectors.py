@@ -1,6 +1,8 @@
 """Finds a fault's victims from a selector such as `vault/leader`, `redis/master@2` or `sentinel/any`.
 
-The servers are asked for their roles at the moment of the injection. `resolve` has the syntax.
+The servers are asked for their roles at the moment of the injection. `resolve` has the syntax. A component is a kind of
+server, and an instance is one server. A set is one shard of a sharded component, with a leader of its own. An
+instance's `ordinal` is then the number of its set, counted from 0.
 """
 
 from __future__ import annotations
@@ -24,7 +26,9 @@ AND = " and "
 PATTERN = re.compile(
     r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/(?P<role>[a-z]+|\*)(@(?P<set>[0-9]+))?(:(?P<count>[1-9]))?"
 )
+"""Matches `component/role[@set][:count]`. The component `servers.NAME` is one that the user has added."""
 _BY_NAME = re.compile(r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/=\S+")
+"""Matches `component/=name`."""
 
 
 class SelectorError(PlatformError):
@@ -42,12 +46,13 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     """
     parts = PATTERN.fullmatch(selector)
     if parts is None:
-        return _named(target, selector)
+        return _resolve_names(target, selector)
     component = components.of(target, parts["component"])
-    candidates = _of_set(selector, component, parts["set"])
+    candidates = _instances_of_set(selector, component, parts["set"])
     if parts["role"] in ("*", "any", "nearest"):
         if parts["role"] == "nearest":
-            candidates = [each for each in candidates if each.node == os.environ.get(_OWN_NODE)] or candidates
+            on_own_node = [each for each in candidates if each.node == os.environ.get(_OWN_NODE)]
+            candidates = on_own_node or candidates
         matching = [instance for instance in candidates if target.lifetime(instance)]
         roles = {i.name: "up" if i in matching else "down" for i in candidates}
     else:
@@ -58,7 +63,9 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
         raise SelectorError(f"{selector} matches nothing now ({seen}): a fault needs a target")
     if parts["role"] in components.LEADING:
         _check_one_leader_per_set(selector, matching)
-    return matching if parts["role"] == "*" else _draw(matching, int(parts["count"] or 1), selector, seed)
+    if parts["role"] == "*":
+        return matching
+    return _draw(matching, count=int(parts["count"] or 1), selector=selector, seed=seed)
 
 
 def name_of(instance: Instance) -> str:
@@ -76,21 +83,26 @@ def mistake(selector: str) -> str:
     if not (server_class := components.KNOWN.get(parts["component"])):
         return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
     roles = (*server_class.working, "any", "nearest", "*")
-    known = parts.re is _BY_NAME or parts["role"] in (*roles, "sealed", "waiting")
+    is_by_name = parts.re is _BY_NAME
+    # Servers that do not work may report `sealed` or `waiting`. Those can be selected, but are not suggested.
+    known = is_by_name or parts["role"] in (*roles, "sealed", "waiting")
     return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
 
 
-def _named(target: Target, selector: str) -> list[Instance]:
+def _resolve_names(target: Target, selector: str) -> list[Instance]:
     """Return the instances of a selector that names them, as in `vault/=vault-0 and vault/=vault-1`."""
-    wanted, every = selector.split(AND), target.instances()
-    known = [name_of(each) for each in every]
-    for unknown in (each for each in wanted if each not in known):
-        alike = [name_of(each) for each in every if unknown.startswith(f"{each.component}/")] or known
-        raise SelectorError(mistake(selector) or f"{unknown} names no server; there are {', '.join(alike)}")
-    return [each for each in every if name_of(each) in wanted]
+    wanted = selector.split(AND)
+    instances = target.instances()
+    known = [name_of(instance) for instance in instances]
+    for name in wanted:
+        if name not in known:
+            of_same_component = [name_of(each) for each in instances if name.startswith(f"{each.component}/")]
+            choices = ", ".join(of_same_component or known)
+            raise SelectorError(mistake(selector) or f"{name} names no server; there are {choices}")
+    return [instance for instance in instances if name_of(instance) in wanted]
 
 
-def _of_set(selector: str, component: components.Server, number: str | None) -> list[Instance]:
+def _instances_of_set(selector: str, component: components.Server, number: str | None) -> list[Instance]:
     if number is None:
         return component.instances()
     if not components.KNOWN[component.name].has_sets:
@@ -110,7 +122,10 @@ def _check_one_leader_per_set(selector: str, matching: list[Instance]) -> None:
 
 
 def _draw(matching: list[Instance], count: int, selector: str, seed: int | None) -> list[Instance]:
+    """Choose `count` of the instances at random. The same seed and selector always give the same choice."""
     if len(matching) < count:
         raise SelectorError(f"{selector}: there are only {len(matching)} ({', '.join(i.name for i in matching)})")
-    chosen = int(os.environ.get(SEED, "1")) if seed is None else seed
-    return sorted(random.Random(f"{chosen} {selector}").sample(matching, count), key=lambda instance: instance.name)
+    if seed is None:
+        seed = int(os.environ.get(SEED, "1"))
+    chosen = random.Random(f"{seed} {selector}").sample(matching, count)
+    return sorted(chosen, key=lambda instance: instance.name)

@@ -1,12 +1,17 @@
 """Derives the JSON Schema for editors from the one that checks a platform file.
 
-That schema sees normalised values, such as `120s` for `2m`, and has Python's patterns. An editor sees the file as it
-was written, and uses JavaScript's.
+A platform file is the YAML in which the user describes their servers, with one entry for each kind of server. An
+entry's place says where they run, such as containers or a cluster. A store is a kind of server that keeps data.
+
+The checking schema sees normalised values, such as `120s` for `2m`, and has Python's patterns. An editor sees the file
+as it was written, and uses JavaScript's.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from typing import Any
 
 from chaosblink import components
 from chaosblink.history import READ_BACK
@@ -24,6 +29,9 @@ _SWITCH: list[Schema] = [
     {"type": "integer", "minimum": 0, "maximum": 1},
     {"type": "string", "pattern": f"^({'|'.join(f'{on}|{on.title()}|{on.upper()}' for on in scalars.SWITCHES)})$"},
 ]
+"""The ways to write a yes-or-no value: `true`, `1`, or a word such as `on`, `On` or `ON`."""
+_LIST_OF_WORDS = re.compile(r"\^\([a-z-]+(\|[a-z-]+)+\)\$")
+"""Matches a pattern that only lists words, such as `^(docker|podman)$`."""
 _URL: Schema = {"type": "string", "pattern": "^(env|file):|://"}
 
 
@@ -32,23 +40,37 @@ def build() -> Schema:
 
     The checking schema depends on where a file's servers run, so an entry may fit that of any place.
     """
-    kinds, stores = components.describable(), plugins.installed("stores")
-    by_place = {
-        place: platform_file.schema({kind: {place: []} for kind in kinds} | {SERVERS: {"any": {place: []}}})
-        for place in PLACES
-    }
-    managed = by_place.pop(ENDPOINT)["properties"]
-    own = [each["properties"] for each in by_place.values()]
-    entries: Schema = {
-        kind: {"anyOf": [each[kind] for each in ([*own, managed] if kind in stores else own)]} for kind in kinds
-    }
-    others = {"anyOf": [each[SERVERS]["properties"]["any"] for each in own]}
-    entries[SERVERS] = {"type": "object", "additionalProperties": others}
+    kinds = components.describable()
+    stores = plugins.installed("stores")
+    keys_by_place = {place: _checked_keys(kinds, place) for place in PLACES}
+    for_endpoints = keys_by_place.pop(ENDPOINT)
+
+    entries: Schema = {}
+    for kind in kinds:
+        choices = [keys[kind] for keys in keys_by_place.values()]
+        if kind in stores:  # only a store may be a managed service
+            choices.append(for_endpoints[kind])
+        entries[kind] = {"anyOf": choices}
+    further_server = {"anyOf": [keys[SERVERS]["properties"]["any"] for keys in keys_by_place.values()]}
+    entries[SERVERS] = {"type": "object", "additionalProperties": further_server}
+
+    # The keys that are no entries are the same in every place, so any place can provide them.
+    whole_file = {"type": "object", "additionalProperties": False, "properties": for_endpoints | entries}
     return {
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "BlinkChaos platform file",
-        **_as_written("", {"type": "object", "additionalProperties": False, "properties": managed | entries}),
+        **_as_written(key="", checked=whole_file),
     }
+
+
+def _checked_keys(kinds: Iterable[str], place: str) -> dict[str, Schema]:
+    """Return the checking schemas of a sample file's top-level keys.
+
+    The sample has every kind of server in one place, and under `servers` one further entry with the name `any`.
+    """
+    sample: dict[str, Any] = {kind: {place: []} for kind in kinds}
+    sample[SERVERS] = {"any": {place: []}}
+    return dict(platform_file.schema(sample)["properties"])
 
 
 def _as_written(key: str, checked: Schema) -> Schema:
@@ -63,31 +85,36 @@ def _as_written(key: str, checked: Schema) -> Schema:
             node[word] = _as_written("", node[word])
     if "pattern" in node:
         node["pattern"] = node["pattern"].replace(r"(?a)\A", "^").replace(r"\Z", "$")
-    hint = {"description": f"Takes {takes}."} if (takes := node.pop("description", "")) else {}
-    forms = _forms(key, node)
+    takes = node.pop("description", "")
+    hint = {"description": f"Takes {takes}."} if takes else {}
+    forms = _written_forms(key, node)
     return hint | (forms[0] if len(forms) == 1 else {"anyOf": forms})
 
 
-def _forms(key: str, node: Schema) -> list[Schema]:
+def _written_forms(key: str, node: Schema) -> list[Schema]:
     """Return a schema for each way of writing a value that `platform_file.read` would normalise to fit `node`."""
-    json_type, pattern = node.get("type", ""), node.get("pattern", "")
+    json_type = node.get("type", "")
+    pattern = node.get("pattern", "")
     if key in _DURATIONS:
         return [_DURATION]
     if key in ("service", ENDPOINT, LIBRARIES):
-        listed = [node | {"pattern": pattern.replace("(,", "(, *")}, {"type": "array", "items": node}]
-        return listed if key == LIBRARIES else [*listed, _URL]
-    if key == READ_BACK:
+        with_commas = node | {"pattern": pattern.replace("(,", "(, *")}  # spaces may follow each comma
+        as_array = {"type": "array", "items": node}
+        return [with_commas, as_array] if key == LIBRARIES else [with_commas, as_array, _URL]
+    if key == READ_BACK:  # a whole request, or only its URL
         return [node, node["properties"]["url"]]
     if key == "body":
         return [node, {"type": ["object", "array", "number", "boolean"]}]
-    if re.fullmatch(r"\^\([a-z-]+(\|[a-z-]+)+\)\$", pattern):  # editors offer the words of an enum
-        words = pattern[2:-2].split("|")
-        return [*(_SWITCH if "yes" in words else ()), {"enum": words}]
+    if _LIST_OF_WORDS.fullmatch(pattern):  # it becomes an enum, whose words an editor can offer
+        words = pattern.removeprefix("^(").removesuffix(")$").split("|")
+        is_switch = "yes" in words
+        return [*_SWITCH, {"enum": words}] if is_switch else [{"enum": words}]
     if "boolean" in json_type:
         return [node, *_SWITCH]
     if "integer" in json_type and not pattern:
         return [node, {"type": "string", "pattern": "^[0-9]+$"}]
     if json_type == "string":  # YAML takes some texts for numbers or switches, unless they have quotes
-        unquoted = [other for other, sample in (("number", "1"), ("boolean", "true")) if re.search(pattern, sample)]
+        samples = {"number": "1", "boolean": "true"}
+        unquoted = [other_type for other_type, sample in samples.items() if re.search(pattern, sample)]
         return [node | {"type": [json_type, *unquoted]}]
     return [node]

@@ -3,6 +3,9 @@
 A platform file is the YAML in which the user describes their servers. It has one entry for each kind of server, which
 becomes a `Part`. The entry's *place* says where they run: in a cluster, in containers, on machines, as local processes,
 or behind a managed endpoint. Each function yields one line for each mistake, and the user sees the first.
+
+A store is a kind of server that keeps data. `part.written` is an entry as the user wrote it, and `part.entry` is what
+its product declares about such entries. The file's `paths` are HTTP requests to the user's own application.
 """
 
 from __future__ import annotations
@@ -36,8 +39,11 @@ from chaosblink.system.text_files import FileError
 def unknown_kinds(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each entry of servers that no installed package knows, unless its name is only misspelt."""
     known = [*components.describable(), *NOT_SERVERS]
-    for name in (each for each in content if each not in known and not schemas.did_you_mean(each, known)):
-        if {*PLACES, "selector"} & content[name].keys():
+    for name in content:
+        if name in known or schemas.did_you_mean(name, known):
+            continue
+        describes_servers = {*PLACES, "selector"} & content[name].keys()
+        if describes_servers:
             step = "install the package of that store beside chaosblink, as with `uv tool install --with`"
             yield f"there is no {name}, only {', '.join(components.describable())}; {step} (docs/extending.md)"
 
@@ -60,7 +66,7 @@ def all_sources(account: Any) -> bool:
 def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
     """Yield a line for each key that does not fit the others. Servers that are `only_read` need no `start`."""
     try:
-        Description(parts.content)
+        Description(parts.content)  # reading the experiments' settings checks them
     except FileError as error:
         yield str(error)
     yield from server_keys.contradictions(parts.content)
@@ -69,7 +75,7 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
     if parts.managed and any(part.place != ENDPOINT for part in parts.values()):
         yield "it has managed services and other servers; write a file for each"
     for part in parts.values():
-        yield from _in_entry(part, parts, only_read)
+        yield from _contradictions_in_entry(part, parts, only_read)
     yield from _checked_by_others(parts)
     yield from path_keys.mistakes(parts.paths, parts.namespaces)
     for name in parts.paths:
@@ -77,20 +83,22 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
 
 
-def _in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
+def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
     """Yield the contradictions within one entry."""
     kind = part.kind
     if part.place == ENDPOINT and kind not in plugins.installed("stores"):
         yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
     if part.place in (MACHINES, PROCESSES) and not only_read:
         yield from _missing_commands(part)
-    if "," in part.service and not part.entry.has_data:
+    lists_several_hosts = "," in part.service
+    if lists_several_hosts and not part.entry.has_data:
         yield f"{kind}.service: only a store takes a list; name one host"
-    if "," in part.service and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
+    if lists_several_hosts and part.place == ENDPOINT and not part.entry.endpoint_may_be_a_list:
         yield f"{kind}.{ENDPOINT}: name one host, the one for writes"
     for stranger in sorted(own_ports(part.written).keys() - part.servers.keys()):
         yield f"{kind}.port: {stranger} is not one of its {part.place}"
-    for address in (*part.service.split(","), *part.servers.values()) if part.place != CLUSTER else ():
+    addresses = [] if part.place == CLUSTER else [*part.service.split(","), *part.servers.values()]
+    for address in addresses:
         if address and int(address.rpartition(":")[2]) > 65535:
             yield f"{kind}: {address}: a port is at most 65535"
     if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
@@ -98,7 +106,8 @@ def _in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
     from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
     if from_container and part.place != CONTAINERS:
         yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
-    if not all(secret for secret, _ in part.sources.values()):
+    has_key_without_secret = any(not secret for secret, _key in part.sources.values())
+    if has_key_without_secret:
         yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
     if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
         yield f"{kind}.keys.{AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
@@ -125,7 +134,8 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
     if (named := part.written.get(LIBRARIES, NO_LIBRARY)) == NO_LIBRARY:
         return
     clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
-    known = dict.fromkeys(each.partition("+")[0] for each in clients)
+    # A stock client is a test client with a library's default settings. Its name is the library's, up to a `+`.
+    known = dict.fromkeys(client.partition("+")[0] for client in clients)
     for name in named.split(","):
         if name not in map(str.lower, known):
             step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"

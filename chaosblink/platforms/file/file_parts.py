@@ -1,7 +1,8 @@
 """The entries of a platform file after it has been read and checked.
 
 A platform file is the YAML in which the user describes their servers. A `Part` is its entry for one kind of server, and
-`Parts` is the whole file. `Part.for_clients` turns an entry into the `Service` with which our clients connect.
+`Parts` is the whole file. `Part.for_clients` turns an entry into the `Service` with which our clients connect. An
+account is the user name, password and certificates that they need for that.
 """
 
 from __future__ import annotations
@@ -52,7 +53,9 @@ class Part:
         """Whether its servers are proxies or applications, as a pooler's are; None if the file leaves that open."""
         if server_keys.CLIENT in self.written:
             return bool(self.written[server_keys.CLIENT] == "yes")
-        return None if is_other(self.kind) else bool(self.entry.account_of)
+        if is_other(self.kind):  # an entry under `servers`, whose product we do not know
+            return None
+        return bool(self.entry.account_of)  # a server that uses another's account is a proxy in front of it
 
     @property
     def endpoints(self) -> dict[str, str]:
@@ -61,11 +64,15 @@ class Part:
         return {key: self.written[key] for key in named if key in self.written}
 
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
-        """Return how clients connect at this address, and write the secrets among `values` to the `private` folder."""
+        """Return how clients connect, and write the secrets among the account's `values` to the `private` folder.
+
+        `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
+        """
         settings, secrets = self.entry.for_clients(values, host)
         passed = ("hand_over", AFTER_START, ENDPOINT, LIBRARIES, *FACTS)
         settings |= {key: self.written[key] for key in passed if key in self.written}
-        settings |= {LISTED: "yes"} if "," in self.service else {}
+        if "," in self.service:  # applications get a list of hosts
+            settings |= {LISTED: "yes"}
         files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
         for name, file in files.items():
             write_private(file, secrets[name].encode())
@@ -89,7 +96,8 @@ class Part:
         """The names by which a run's records refer to its servers and their data. They are not redacted as secrets."""
         settings = (str(self.written.get(key, "")) for key in self.entry.settings)
         places = [*self.servers, *self.servers.values(), self.service, self.namespace, self.selector]
-        return [f"{self.kind}-1", *places, *settings]  # a store's paths begin with its first set
+        first_shard = f"{self.kind}-1"  # the records of a sharded store's clients are named after the shard
+        return [first_shard, *places, *settings]
 
     @property
     def entrances(self) -> list[tuple[str, int]]:
@@ -102,18 +110,24 @@ class Part:
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
-        """The Secret and key of each value in `keys` that is no file."""
+        """The Secret and key of each value in `keys` that is no file. It is written as `KEY` or `SECRET/KEY`."""
         files = files_in_pod(self.written)
-        split = {name: source.rpartition("/") for name, source in self.keys.items() if name not in files}
-        return {name: (secret or self.secret, key) for name, (secret, _, key) in split.items()}
+        sources = {}
+        for name, source in self.keys.items():
+            if name not in files:
+                secret, _, key = source.rpartition("/")
+                sources[name] = (secret or self.secret, key)
+        return sources
 
     @property
     def secrets(self) -> list[str]:
         """Every Secret that the entry names."""
-        return list(dict.fromkeys(filter(None, (self.secret, *(secret for secret, _ in self.sources.values())))))
+        named = [self.secret, *(secret for secret, _key in self.sources.values())]
+        return list(dict.fromkeys(name for name in named if name))
 
     @property
     def service_name(self) -> str:
+        """In a cluster, the name of the Service, without its port."""
         return self.service.partition(":")[0]
 
 
@@ -121,18 +135,19 @@ class Parts(dict[str, Part]):
     """A file's servers by kind, and what it says about the user's own application."""
 
     def __init__(self, content: dict[str, Any]) -> None:
+        """Make a `Part` of each entry, and tell the redaction of logs which values are secrets and which are names."""
         self.content = content
         self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
         self.locustfile: str = content.get(LOCUSTFILE, "")
         for kind in (name for name in content if name not in NOT_SERVERS):
-            known = {key: value for key, value in content[kind].items() if key in Part.__dataclass_fields__}
-            usual = {"port": components.KNOWN[kind].port, "service": content[kind].get(ENDPOINT, "")}
-            if isinstance(known.get("port"), dict):
-                del known["port"]
-            self[kind] = Part(kind, **usual | known, written=content[kind])
-        for kind, entry in server_keys.entries(content).items():
-            known = {key: value for key, value in entry.items() if key in Part.__dataclass_fields__}
-            self[kind] = Part(kind, **known, written=entry)
+            entry = content[kind]
+            fields = _fields_of_part(entry)
+            defaults = {"port": components.KNOWN[kind].port, "service": entry.get(ENDPOINT, "")}
+            if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
+                del fields["port"]
+            self[kind] = Part(kind, **(defaults | fields), written=entry)
+        for kind, entry in server_keys.entries(content).items():  # further servers, whose product we do not know
+            self[kind] = Part(kind, **_fields_of_part(entry), written=entry)
         redaction.learn_values(content)
         redaction.keep_names(name for part in self.values() for name in part.names)
 
@@ -150,6 +165,10 @@ class Parts(dict[str, Part]):
     def managed(self) -> bool:
         """Whether it describes managed services. A file has only those, or none."""
         return any(part.place == ENDPOINT for part in self.values())
+
+
+def _fields_of_part(entry: dict[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in entry.items() if key in Part.__dataclass_fields__}
 
 
 def own_ports(entry: dict[str, Any]) -> dict[str, int]:

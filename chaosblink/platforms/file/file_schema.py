@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
+from chaosblink.components.entry import Entry
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
 from chaosblink.platforms.file import path_keys, server_keys
 from chaosblink.platforms.file.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
@@ -36,8 +37,12 @@ LOSS = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
 RULES_OFF = "rules_off"
 """The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
-PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
-"""The keys for requests to the user's own application, for their load test, and for our clients' rates."""
+PATHS = "paths"
+"""The key for HTTP requests to the user's own application."""
+LOCUSTFILE = "locustfile"
+"""The key for the user's own load test."""
+RATES = "rates"
+"""The key for the rates of our clients."""
 NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
 """The file's keys that are not a kind of server."""
 
@@ -62,41 +67,58 @@ PATH = path_keys.schema(KEYS)
 PATH_KEYS: dict[str, Schema] = PATH["properties"]
 
 
-def _entry(name: str, written: dict[str, Any], only_read: bool) -> Schema:
-    """Return the schema of a kind's entry in the place that it names."""
+def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema:
+    """Return the schema of one kind's entry, which the user has `written`, for the place that it names."""
     place = place_of(written)
-    entry, of_place = components.entry_of(name), PLACES[place].keys
-    is_allowed = {
-        "service": entry.has_service or entry.may_have_service,
-        "secret": not entry.account_of,
-        LOSS: entry.takes_may_lose,
-        server_keys.CLIENT: bool(entry.account_of),
-        **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
+    product = components.entry_of(name)  # what the product declares about its entries
+    properties = _properties(product, place)
+    required = [key for key in (*PLACES[place].required, *product.required()) if key in properties]
+    if files_in_pod(written):  # the account may come from those files alone
+        required = [key for key in required if key != "secret"]
+    # A command that only reads connects to each server directly. It needs `service` only if the product has the setting
+    # `host`, because then that is the name in the servers' certificates.
+    if only_read and place != CLUSTER and "host" not in product.settings:
+        required = [key for key in required if key != "service"]
+    return mapping(properties, required=required)
+
+
+def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
+    """Return the schema of each key that a product's entry may have in a place."""
+    is_allowed = {  # any other key is always allowed
+        "service": product.has_service or product.may_have_service,
+        "secret": not product.account_of,  # a proxy uses the account of the server behind it
+        LOSS: product.takes_may_lose,
+        server_keys.CLIENT: bool(product.account_of),
+        **dict.fromkeys(("hand_over", *FACTS), product.has_data),
     }
-    if place == ENDPOINT:
+    if place == ENDPOINT:  # the servers of a managed service are out of reach
         is_allowed |= dict.fromkeys(("port", "hand_over", "redundant_within", UNLISTED), False)
+
+    properties = {}
+    for key, setting in product.settings.items():
+        if setting.in_cluster or place != CLUSTER:
+            properties[key] = text(setting.pattern, setting.description)
     usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *FACTS)}
-    settings = {key: setting for key, setting in entry.settings.items() if setting.in_cluster or place != CLUSTER}
-    properties = {key: text(setting.pattern, setting.description) for key, setting in settings.items()}
-    properties |= {key: schema for key, schema in (usual | of_place).items() if is_allowed.get(key, True)}
-    if entry.has_data:
+    for key, key_schema in (usual | PLACES[place].keys).items():
+        if is_allowed.get(key, True):
+            properties[key] = key_schema
+    if product.has_data:
         properties[LIBRARIES] = KEYS[LIBRARIES]
     if place in (CONTAINERS, MACHINES):
         per_server = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
         properties["port"] = KEYS["port"] | per_server | {"description": "a port's number, or one for each server"}
-    secrets = (*entry.account, *entry.optional_account)
-    if place == CLUSTER:
-        key = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")
-        secrets += () if entry.account_of else (AFTER_START_INPUT,)
-        properties["keys"] = mapping(dict.fromkeys(secrets, key), "a mapping, as in {password: redis-password}")
-    else:
-        properties[ACCOUNT] = mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")
-    required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
-    if files_in_pod(written):
-        required = [key for key in required if key != "secret"]
-    if only_read and place != CLUSTER and "host" not in entry.settings:  # or else it names the servers' certificates
-        required = [key for key in required if key != "service"]
-    return mapping(properties, required=required)
+    return properties | _account_property(product, place)
+
+
+def _account_property(product: type[Entry], place: str) -> dict[str, Schema]:
+    """Return the one key that says where the account's secrets are: `keys` in a cluster, and `account` elsewhere."""
+    secrets = (*product.account, *product.optional_account)
+    if place != CLUSTER:
+        return {ACCOUNT: mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")}
+    if not product.account_of:
+        secrets += (AFTER_START_INPUT,)
+    source = text(rf"({NAME}/)?[\w.-]+|(/[\w.-]+)+", "a key of the Secret, OTHER-SECRET/KEY, or /FILE/IN/THE/POD")
+    return {"keys": mapping(dict.fromkeys(secrets, source), "a mapping, as in {password: redis-password}")}
 
 
 _PER_SECOND: Schema = {
@@ -132,8 +154,12 @@ BESIDES_SERVERS: dict[str, Schema] = {
 
 
 def schema(content: dict[str, Any], only_read: bool = False) -> Schema:
-    """Return the schema of a file with these entries. A store that it does not describe is not loaded."""
+    """Return the schema of a file with these entries. The products that it does not describe are not imported.
+
+    `only_read` is for a command that injects no fault, and so needs fewer keys.
+    """
     entries = {
-        name: _entry(name, content[name], only_read) if name in content else {} for name in components.describable()
+        name: _entry_schema(name, content[name], only_read) if name in content else {}
+        for name in components.describable()
     }
     return {"additionalProperties": False, "properties": entries | BESIDES_SERVERS | server_keys.schemas(content)}

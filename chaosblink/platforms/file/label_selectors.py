@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 
-_KEY, _VALUE = r"[\w./-]+", r"[\w.-]+"
+_KEY = r"[\w./-]+"
+_VALUE = r"[\w.-]+"
 _SET = rf" +(in|notin) *\( *({_VALUE} *)?(, *({_VALUE} *)?)*\)"
 """The end of a term such as `tier in (web, db)`."""
 _TERM = rf" *(! *{_KEY}|{_KEY}( *(==?|!=)( *{_VALUE})?| *[<>] *\d+|{_SET})?) *"
@@ -12,11 +13,12 @@ _TERM = rf" *(! *{_KEY}|{_KEY}( *(==?|!=)( *{_VALUE})?| *[<>] *\d+|{_SET})?) *"
 PATTERN = rf"{_TERM}(,{_TERM})*"
 """A whole selector: terms with commas between them, all of which must hold."""
 _PARTS = re.compile(rf"(!?) *({_KEY}) *(==?|!=|[<>]|in\b|notin\b|) *(\([^)]*\)|[\w.-]*)")
+"""Splits one term into four groups: a leading `!`, the key, the operator, and a value or a set in parentheses."""
 
 
 def selects(selector: str, labels: dict[str, str]) -> bool:
     """Return whether a valid selector selects an object with these labels."""
-    return all(_holds(labels.get(key), *term) for key, *term in _terms(selector))
+    return all(_holds(labels.get(key), operator, operand) for key, operator, operand in _terms(selector))
 
 
 def _terms(selector: str) -> list[tuple[str, str, str]]:

@@ -1,7 +1,10 @@
 """The settings that a platform file gives its experiments: time limits, how long faults last, what must recover.
 
-A server's entry sets the limits for all experiments on that server. The key `experiments` overrides them, and adds
+A platform file is the YAML in which the user describes their servers, with one entry for each component (a kind of
+server). That entry sets the limits for all experiments on the component. The key `experiments` overrides them, and adds
 further settings, for the experiments whose names match a pattern. `Description.settings` merges both.
+
+A method is the template, in Chaos Toolkit's format, from which an experiment is made.
 """
 
 from __future__ import annotations
@@ -24,6 +27,7 @@ EXPERIMENTS = "experiments"
 BOUNDS = ("back_within", "redundant_within", "may_lose")
 """The limits that a server's entry may set."""
 LONGEST_S = 999
+"""The most seconds that any of these times may be."""
 BOUNDS_HELD = 2
 """If no failover comes, a fault on a leader is held for this many times `back_within` before we give up."""
 
@@ -59,9 +63,10 @@ class Settings:
 
 
 def _seconds(value: Any) -> int:
-    if not 0 < (chosen := scalars.whole_duration(value)) <= LONGEST_S:
+    seconds = scalars.whole_duration(value)
+    if not 0 < seconds <= LONGEST_S:
         raise ValueError(f"1 to {LONGEST_S} seconds")
-    return chosen
+    return seconds
 
 
 def _components(names: Any) -> tuple[str, ...]:
@@ -72,7 +77,8 @@ def _components(names: Any) -> tuple[str, ...]:
     return tuple(names)
 
 
-TIMES, SWITCHES = (*BOUNDS, "hold_for", "ttl", "total_outage"), ("restarts_at_once", "redis_wait")
+TIMES = (*BOUNDS, "hold_for", "ttl", "total_outage")
+SWITCHES = ("restarts_at_once", "redis_wait")
 READERS: dict[str, Callable[[Any], Any]] = {
     **dict.fromkeys(TIMES, _seconds),
     **dict.fromkeys(SWITCHES, scalars.switch),
@@ -111,7 +117,7 @@ def settings_in(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
 
 
 class Description:
-    """The content of a platform file, as far as it decides about experiments and their promises."""
+    """The content of a platform file, as far as it decides which experiments run and what limits they have."""
 
     def __init__(self, content: Mapping[str, Any]) -> None:
         """Read the settings; FileError names one with a bad value."""
@@ -125,7 +131,7 @@ class Description:
         self.managed = {name for name in self._by_component if ENDPOINT in content[name]}
         """The components of which only an endpoint is known."""
         self.without_libraries = {name for name in self._by_component if content[name].get(LIBRARIES) == NO_LIBRARY}
-        """The stores of which no stock client is judged."""
+        """The components for which the user has turned off the tests with common client libraries."""
         self._by_pattern = {
             pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")
             for pattern, entry in content.get(EXPERIMENTS, {}).items()

@@ -1,7 +1,8 @@
 """The key `paths` of a platform file: HTTP requests to the user's own application, which we repeat during a fault.
 
-A path is one request. It may have two more: a `login` that comes first, and a `read_back` that later looks for each
-acknowledged write. A secret in them is written as its *source*, such as `env:TOKEN` or `secret:NAME/KEY`.
+A platform file is the YAML in which the user describes their servers. An entry of its `paths` is a path: one request.
+It may have two more: a `login` that comes first, and a `read_back` that later looks for each acknowledged write. A
+secret in them is written as its *source*, such as `env:TOKEN` or `secret:NAME/KEY`.
 
 This module has the paths' schema, finds the mistakes that the schema misses, and fills in the secrets for the client
 (`service_of`).
@@ -34,16 +35,19 @@ ASSIGNED = re.compile(r"\{(?:location|answer(?:\.[\w@$-]+)*)\}")
 """Stands for the name that the server gave a write: its `Location`, or a field of its answer."""
 FROM_LOGIN = re.compile(r"\{(?:login(?:\.[\w@$-]+)*|cookie\.[\w.-]+)\}")
 """Stands for a field of the login's answer, or for a cookie that it has set."""
-LOGIN, ACCOUNT, FINDS_OLD = "login", "account", "finds_old_writes"
-"""Keys of a path. The last one belongs to `read_back`."""
+LOGIN = "login"
+ACCOUNT = "account"
+"""The key of a path that has the sources of its certificates."""
+FINDS_OLD = "finds_old_writes"
+"""A switch of `read_back`."""
 PAIR = ("tls.crt", "tls.key")
 """The values of a path's `account` that make up a client certificate."""
-CERTIFICATE, SECRETS, NOTES, RENEWED = "certificate", "secrets", "notes", "renewed"
-"""What `service_of` hands to the client.
-
-The first three are private files: for the client certificate, for the secrets that must be redacted, and for the
-client's notes. The last lists the headers that the client reads again from the user's files.
-"""
+CERTIFICATE = "certificate"
+SECRETS = "secrets"
+NOTES = "notes"
+"""The private files that the client gets: its certificate, the secrets that must be redacted, and its own notes."""
+RENEWED = "renewed"
+"""The client's setting that lists the headers whose secret it reads again from the user's files."""
 HEADERS = "headers"
 """The key of a request's headers, and the private file that has them with their secrets filled in."""
 GONE = [404, 410]
@@ -51,39 +55,44 @@ GONE = [404, 410]
 FROM_SOURCE = re.compile(r"(?P<before>(?:[\w-]+[ =])?)(?P<source>(?:env|file|container|secret):.*)")
 """A header's value that comes from elsewhere, perhaps after a word such as `Bearer ` or `session=`."""
 IN_BODY = re.compile(r'(?<=")(?:env|file|container|secret):[^"]+(?=")|(?<==)(?:env|file|container|secret):[^&"]+')
-"""A value of a login's JSON or form that comes from elsewhere."""
+"""A source in a login's body: in JSON, as in `"env:PASSWORD"`, or in a form, as in `password=env:PASSWORD`."""
 IN_SECRET = re.compile(rf"secret:(?:(?P<namespace>{NAME})/)?(?P<name>{NAME})/(?P<key>[\w.-]+)")
+"""A source in a cluster: `secret:NAME/KEY` or `secret:NAMESPACE/NAME/KEY`."""
 SET_BY_CLIENT = ("content-length", "transfer-encoding")
 LEFT_OUT = "[left out]"
 
 Request = dict[str, Any]
 Paths = dict[str, Request]
+ReadSecret = Callable[[str, str], str]
+"""Returns a secret, given the file's key that names it (for error messages) and its source."""
 
 
 def schema(keys: dict[str, Schema]) -> Schema:
     """Return the schema of one path; `keys` are the schemas of the file's keys by name."""
     request = {key: keys[key] for key in ("url", "method", "status", "contains")}
-    request[HEADERS] = {}  # the schema's messages would show their values
+    request[HEADERS] = {}  # unchecked, because the schema's messages would show their values; see `mistakes`
     request["body"] = keys["body"] | {"maxLength": 20_000, "description": "a text or JSON of up to 20,000 characters"}
     hint = 'a URL or a mapping, as in {url: "http://web.shop/orders/{id}"}'
-    url = keys["url"] | {"pattern": rf"{keys['url']['pattern']}|^\{{location\}}$"}
-    finding = {"url": url, "missing": keys["status"], FINDS_OLD: text("yes|no", "true or false")}
+    url_or_location = keys["url"] | {"pattern": rf"{keys['url']['pattern']}|^\{{location\}}$"}
+    read_back_keys = {"url": url_or_location, "missing": keys["status"], FINDS_OLD: text("yes|no", "true or false")}
     more = {
-        READ_BACK: mapping(request | finding, hint, required=["url"]),
+        READ_BACK: mapping(request | read_back_keys, hint, required=["url"]),
         LOGIN: mapping(request | {"body": {}}, "a mapping, as in {url: http://web.shop/login}", required=["url"]),
         ACCOUNT: {},
     }
     bounds = {key: keys[key] for key in ("back_within", "limit", "may_lose")}
-    return mapping(request | bounds | more, "a mapping, as in {url: http://web.shop/cart}", ["url"])
+    return mapping(request | bounds | more, "a mapping, as in {url: http://web.shop/cart}", required=["url"])
 
 
 def with_json_bodies(content: Any) -> Any:
     """Return a file's content in which each request is a mapping, and each body a text.
 
-    It must run while numbers and switches still have their meaning, which the JSON keeps.
+    Call it before the file's scalars are reduced to their text, because JSON must tell `1` from `"1"`.
     """
     paths = content.get("paths") if isinstance(content, dict) else None
-    for path in paths.values() if isinstance(paths, dict) else ():
+    if not isinstance(paths, dict):  # nothing is checked yet; the schema reports a wrong shape later
+        return content
+    for path in paths.values():
         if not isinstance(path, dict):
             continue
         if isinstance(path.get(READ_BACK), str):
@@ -95,7 +104,11 @@ def with_json_bodies(content: Any) -> Any:
 
 
 def _as_json(node: Any) -> Any:
-    """Keep only those numbers and switches that JSON writes alike, so that `no`, `01234` and `12:30` stay texts."""
+    """Convert a body from YAML to JSON's values.
+
+    `scalars.Written` is the text of a scalar that YAML takes for a number, a switch or null (its `meaning`). It becomes
+    a number or switch only if it is valid JSON too, so `no`, `01234` and `12:30` stay texts.
+    """
     if isinstance(node, dict):
         return {str(key): _as_json(inner) for key, inner in node.items()}
     if isinstance(node, list):
@@ -123,7 +136,8 @@ def mistakes(paths: Paths, namespaces: list[str]) -> Iterator[str]:
         if "may_lose" in path and READ_BACK not in path:
             yield f"paths.{name}.may_lose: it needs a `{READ_BACK}`, which finds the lost writes"
         for prefix, request in _requests(path):
-            place, headers = f"paths.{name}.{prefix}{HEADERS}", request.get(HEADERS, {})
+            place = f"paths.{name}.{prefix}{HEADERS}"
+            headers = request.get(HEADERS, {})
             if not isinstance(headers, dict):
                 yield f"{place}: it takes a mapping, as in {{Authorization: Bearer env:TOKEN}}"
                 return
@@ -134,7 +148,7 @@ def mistakes(paths: Paths, namespaces: list[str]) -> Iterator[str]:
         yield from (f"paths.{name}.{line}" for line in wrong)
 
 
-def _sent(request: Request) -> str:
+def _sent_text(request: Request) -> str:
     """Return all that a request sends as one text, in which to look for placeholders."""
     return f"{request['url']} {request.get('body')} {request.get(HEADERS)}"
 
@@ -142,26 +156,28 @@ def _sent(request: Request) -> str:
 def _wrong_read_back(path: Request) -> Iterator[str]:
     if not (read_back := path.get(READ_BACK)):
         return
-    assigned = {*ASSIGNED.findall(_sent(read_back))}
-    if ID not in _sent(path):
+    assigned = {*ASSIGNED.findall(_sent_text(read_back))}
+    if ID not in _sent_text(path):
         why = (
             "because a failover may give a lost write's number to another"
             if assigned
             else "so that each write can be found"
         )
         yield f'url: write "{ID}" into it or the body, {why}'
-    if ID not in _sent(read_back) and not assigned:
+    if ID not in _sent_text(read_back) and not assigned:
         yield f'{READ_BACK}.url: write "{ID}" into it or the body, or "{{answer.id}}" if the server assigns the id'
     if LOCATION in assigned and read_back["url"] != LOCATION:
         yield f'{READ_BACK}.url: "{LOCATION}" must be the whole URL'
-    if read_back.get("status", 200) in ([read_back["missing"]] if "missing" in read_back else GONE):
+    statuses_of_missing = [read_back["missing"]] if "missing" in read_back else GONE
+    if read_back.get("status", 200) in statuses_of_missing:
         yield f"{READ_BACK}: `status` and `missing` must differ; to tell by the text, use `contains`"
 
 
 def _wrong_login(path: Request, namespaces: list[str]) -> Iterator[str]:
     if LOGIN not in path:
-        used = (found for _, request in _requests(path) for found in FROM_LOGIN.findall(str(request.get(HEADERS))))
-        yield from (f"{LOGIN}: add the request whose answer has {each}" for each in used)
+        for _, request in _requests(path):
+            for placeholder in FROM_LOGIN.findall(str(request.get(HEADERS))):
+                yield f"{LOGIN}: add the request whose answer has {placeholder}"
     elif not isinstance(body := path[LOGIN].get("body", ""), str):
         yield f"{LOGIN}.body: it takes a text or a mapping"
     else:
@@ -171,7 +187,8 @@ def _wrong_login(path: Request, namespaces: list[str]) -> Iterator[str]:
 
 def _wrong_account(path: Request, namespaces: list[str]) -> Iterator[str]:
     account = path.get(ACCOUNT, {})
-    if not isinstance(account, dict) or account.keys() - {CA} not in (set(), {*PAIR}):
+    allowed_besides_ca = (set[str](), set(PAIR))  # nothing, or the whole pair
+    if not isinstance(account, dict) or account.keys() - {CA} not in allowed_besides_ca:
         yield f"{ACCOUNT}: it takes {CA}, and tls.crt together with tls.key, as in {{{CA}: file:ca.pem}}"
     else:
         wrong = (_wrong_source(name, str(source), namespaces) for name, source in account.items())
@@ -189,7 +206,9 @@ def _wrong_header(header: Any, value: Any, namespaces: list[str]) -> str:
 
 
 def _wrong_source(place: str, source: str, namespaces: list[str]) -> str:
-    if not namespaces:
+    """Return why `source` cannot provide the secret in `place`, such as a header; empty if it can."""
+    is_in_cluster = bool(namespaces)
+    if not is_in_cluster:
         fits = re.search(SOURCE["pattern"], source)
         return "" if fits else f"outside a cluster, a secret in {place} comes from {SOURCE['description']}"
     if not (secret := IN_SECRET.fullmatch(source)):
@@ -208,46 +227,51 @@ def in_secret(source: str, namespace: str) -> tuple[str, str, str]:
 
 def sources(paths: Paths) -> list[str]:
     """Return the source of every secret."""
-    every = [request.get(HEADERS, {}) for path in paths.values() for _, request in _requests(path)]
-    return [
-        *(match["source"] for each in every for value in each.values() if (match := FROM_SOURCE.fullmatch(value))),
-        *(source for path in paths.values() for source in IN_BODY.findall(path.get(LOGIN, {}).get("body", ""))),
-        *(source for path in paths.values() for source in path.get(ACCOUNT, {}).values()),
-    ]
+    in_headers: list[str] = []
+    in_bodies: list[str] = []
+    in_accounts: list[str] = []
+    for path in paths.values():
+        for _, request in _requests(path):
+            matches = map(FROM_SOURCE.fullmatch, request.get(HEADERS, {}).values())
+            in_headers += [match["source"] for match in matches if match]
+        in_bodies += IN_BODY.findall(path.get(LOGIN, {}).get("body", ""))
+        in_accounts += path.get(ACCOUNT, {}).values()
+    return in_headers + in_bodies + in_accounts
 
 
-def service_of(
-    name: str, path: Request, read: Callable[[str, str], str], private: Path, directory: str = ""
-) -> Service:
-    """Return a path for its client, and write its secrets to files in a private folder.
+def service_of(name: str, path: Request, read: ReadSecret, private: Path, directory: str = "") -> Service:
+    """Return a path as its client needs it, and write its secrets to files in the `private` folder.
 
-    `read` returns a secret, given the key that names it and its source. `directory` is that of the platform file.
+    `directory` is that of the platform file.
     """
     secrets: list[str] = []
 
-    def line(key: str, source: str) -> str:
-        secrets.append(secret := read(f"paths.{name}.{key}", source).strip())
+    def read_line(key: str, source: str) -> str:
+        """Read a secret that must fit on one line, and note it for the redaction."""
+        secret = read(f"paths.{name}.{key}", source).strip()
+        secrets.append(secret)
         if not secret or not secret.isprintable():
             raise PlatformError(f"paths.{name}.{key}: {source} must hold one line of text")
         return secret
 
-    headers, renewed = _headers(path, line, directory)
+    headers, renewed = _headers(path, read_line, directory)
     contents = {HEADERS: json.dumps(headers), NOTES: ""}
     if "body" in path.get(LOGIN, {}):
-        contents[f"{LOGIN}.body"] = _login_body(path[LOGIN]["body"], line)
+        contents[f"{LOGIN}.body"] = _login_body(path[LOGIN]["body"], read_line)
     contents[SECRETS] = "".join(f"{each}\n" for each in secrets)
     for key, source in sorted(path.get(ACCOUNT, {}).items()):
-        file = CA if key == CA else CERTIFICATE
+        file = CA if key == CA else CERTIFICATE  # the certificate and its key share one file
         contents[file] = contents.get(file, "") + read(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
     contents = with_system_ca(contents, "SSL_CERT_FILE" in CALLERS)  # the clients do not inherit that variable
     files = {key: str(private / f"path-{name}-{key}") for key in contents}
     for key, file in files.items():
         write_private(Path(file), contents[key].encode())
     try:
-        tls_context(files.get(CA, ""), files.get(CERTIFICATE, ""))
+        tls_context(files.get(CA, ""), files.get(CERTIFICATE, ""))  # only to check the files
     except OSError:
         raise PlatformError(f"paths.{name}.{ACCOUNT}: it takes PEM, and a matching key without a password") from None
-    return Service(settings=_settings(path) | {NOTES: files.pop(NOTES), RENEWED: json.dumps(renewed)}, files=files)
+    notes_file = files.pop(NOTES)  # `files` are secrets, and this one is not
+    return Service(settings=_settings(path) | {NOTES: notes_file, RENEWED: json.dumps(renewed)}, files=files)
 
 
 def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
@@ -263,39 +287,46 @@ def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
 def _settings(path: Request) -> dict[str, str]:
     """Return a path's keys as texts, without those that may hold a secret."""
 
-    def texts(request: Request, *secret: str) -> dict[str, str]:
-        return {key: str(value) for key, value in request.items() if key not in secret}
+    def texts(request: Request, without: tuple[str, ...]) -> dict[str, str]:
+        return {key: str(value) for key, value in request.items() if key not in without}
 
-    inner = {READ_BACK: (HEADERS,), LOGIN: (HEADERS, "body")}
-    return texts(path, HEADERS, ACCOUNT) | {
-        key: json.dumps(texts(path[key], *inner[key])) for key in inner if key in path
-    }
+    settings = texts(path, without=(HEADERS, ACCOUNT))
+    if READ_BACK in path:
+        settings[READ_BACK] = json.dumps(texts(path[READ_BACK], without=(HEADERS,)))
+    if LOGIN in path:
+        settings[LOGIN] = json.dumps(texts(path[LOGIN], without=(HEADERS, "body")))
+    return settings
 
 
-def _headers(path: Request, line: Callable[[str, str], str], directory: str) -> tuple[Request, Request]:
-    """Return the headers of each request with their secrets filled in, and those whose secret is in a file.
+def _headers(path: Request, read_line: ReadSecret, directory: str) -> tuple[Request, Request]:
+    """Return two mappings by request, whose keys are `read_back`, `login`, and "" for the main request.
 
-    `line` reads a secret. For one in a file, the result has the header, the text before the secret, and the file.
+    The first has the headers with their secrets filled in. The second lists each header whose secret is in a file that
+    the user may replace, as the header's name, the text before the secret, and the file.
     """
     headers: Request = {}
     renewed: Request = {}
     for prefix, request in _requests(path):
-        filled = headers[prefix.rstrip(".")] = dict(request.get(HEADERS, {}))
+        request_name = prefix.rstrip(".")
+        filled = dict(request.get(HEADERS, {}))
+        headers[request_name] = filled
         for header, value in filled.items():
-            if match := FROM_SOURCE.fullmatch(value):
-                filled[header] = match["before"] + line(f"{prefix}{HEADERS}.{header}", match["source"])
-                kind, _, name = match["source"].partition(":")
-                if kind == "file" and (file := Path(directory, Path(name).expanduser())).is_file():
-                    renewed.setdefault(prefix.rstrip("."), []).append((header, match["before"], str(file)))
+            if not (match := FROM_SOURCE.fullmatch(value)):
+                continue
+            filled[header] = match["before"] + read_line(f"{prefix}{HEADERS}.{header}", match["source"])
+            scheme, _, name = match["source"].partition(":")
+            if scheme == "file" and (file := Path(directory, Path(name).expanduser())).is_file():
+                renewed.setdefault(request_name, []).append((header, match["before"], str(file)))
     return headers, renewed
 
 
-def _login_body(body: str, line: Callable[[str, str], str]) -> str:
+def _login_body(body: str, read_line: ReadSecret) -> str:
     """Return a login's body with its secrets filled in, escaped for JSON or for a form."""
 
     def filled(source: re.Match[str]) -> str:
-        secret = line(f"{LOGIN}.body", source[0])
-        return json.dumps(secret)[1:-1] if body[source.start() - 1] == '"' else quote_plus(secret)
+        secret = read_line(f"{LOGIN}.body", source[0])
+        is_in_json_string = body[source.start() - 1] == '"'
+        return json.dumps(secret)[1:-1] if is_in_json_string else quote_plus(secret)
 
     return IN_BODY.sub(filled, body)
 

@@ -13,9 +13,14 @@ from chaosblink.instances import ENDPOINT
 from chaosblink.platforms.file import label_selectors
 from chaosblink.system.schemas import Schema
 
-CLUSTER, CONTAINERS, MACHINES, PROCESSES = "kubernetes", "containers", "machines", "processes"
-FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
-"""The keys for the command that makes a managed service fail over, and for the time that this may take."""
+CLUSTER = "kubernetes"
+CONTAINERS = "containers"
+MACHINES = "machines"
+PROCESSES = "processes"
+FAILOVER = "failover"
+"""The key for the command that makes a managed service fail over."""
+FAILOVER_WITHIN = "failover_within"
+"""The key for the time that this may take."""
 AFTER_START = "after_start"
 """The key for a command that we run after restarting a server, for example to unseal it."""
 AFTER_START_INPUT = "after_start_input"
@@ -27,7 +32,7 @@ UNLISTED = "unlisted"
 
 
 def text(pattern: str, description: str) -> Schema:
-    """Return the schema of a text that matches a pattern as a whole."""
+    """Return the schema of a text that matches a pattern as a whole. An error shows the `description`."""
     return {"type": "string", "pattern": rf"(?a)\A({pattern})\Z", "maxLength": 1000, "description": description}
 
 
@@ -96,8 +101,8 @@ _BY_COMMANDS = {
 """The keys that say how to find, start and stop a server that is no container."""
 PLACES = {
     CONTAINERS: Place(
-        (CONTAINERS,),
-        {
+        required=(CONTAINERS,),
+        keys={
             CONTAINERS: _servers(SERVER, "the containers' names, as in [db-1, db-2]"),
             "engine": text("docker|podman", "docker or podman"),
             "ssh": text(DESTINATION, "the machine that runs the containers, as for ssh"),
@@ -106,26 +111,26 @@ PLACES = {
         | _BY_SSH,
     ),
     MACHINES: Place(
-        (MACHINES,),
-        {MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")} | _BY_COMMANDS | _BY_SSH,
+        required=(MACHINES,),
+        keys={MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")} | _BY_COMMANDS | _BY_SSH,
     ),
     PROCESSES: Place(
-        (PROCESSES,),
-        {PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
+        required=(PROCESSES,),
+        keys={PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
         | _BY_COMMANDS
         | _OUTSIDE,
     ),
     ENDPOINT: Place(
-        (ENDPOINT,),
-        {
+        required=(ENDPOINT,),
+        keys={
             ENDPOINT: text(ADDRESSES, "the host and port that applications write to, as in db.example.com:5432"),
             FAILOVER: COMMAND,
             FAILOVER_WITHIN: text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
         },
     ),
     CLUSTER: Place(
-        ("namespace", "selector"),
-        {
+        required=("namespace", "selector"),
+        keys={
             **dict.fromkeys(("namespace", "secret", "container"), text(NAME, "a name in lower case")),
             "selector": text(
                 label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
@@ -141,8 +146,10 @@ PLACES = {
 
 def files_in_pod(entry: dict[str, Any]) -> dict[str, str]:
     """Return the values of an entry's `keys` that name a file in the servers' container, and not a Secret's key."""
-    keys = entry.get("keys") if isinstance(entry.get("keys"), dict) else None
-    return {name: source for name, source in (keys or {}).items() if str(source).startswith("/")}
+    keys = entry.get("keys")
+    if not isinstance(keys, dict):
+        return {}
+    return {name: source for name, source in keys.items() if str(source).startswith("/")}
 
 
 def place_of(entry: dict[str, Any]) -> str:

@@ -1,5 +1,7 @@
 """Reads a platform file, the YAML in which the user describes their servers (docs/reference/platform-file.md).
 
+The file has one entry for each kind of server. Each becomes a `Part`, and the whole file becomes `Parts`.
+
 `read` takes four steps. It expands connection URLs into plain keys, normalises values such as `2m`, checks the result
 against the schema, and looks for keys that contradict each other. No error message repeats a possible secret.
 """
@@ -71,16 +73,22 @@ def read(path: Path, only_read: bool = False) -> Parts:
     """
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
-    content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(path, written=True)))
-    redaction.learn_values(content)
-    plain = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema says what these take
-    entries = [each for name, each in content.items() if name not in plain] if isinstance(content, dict) else []
-    if not entries or not all(isinstance(each, dict) for each in entries):
+    # Scalars keep the text that the user wrote, so that YAML does not turn a name such as `no` or `010` into a value.
+    content = yaml_files.read_yaml(path, written=True)
+    content = scalars.as_written(path_keys.with_json_bodies(content))
+    redaction.learn_values(content)  # so that no message shows a secret that the file holds
+    may_be_no_mapping = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema checks these
+    entries = []
+    if isinstance(content, dict):
+        entries = [entry for name, entry in content.items() if name not in may_be_no_mapping]
+    if not entries or not all(isinstance(entry, dict) for entry in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
     try:
-        return checked_parts(*_without_urls(content, path), path, only_read)
+        expanded, url_sources = _expand_urls(content, path)
+        return checked_parts(expanded, url_sources, path, only_read)
     except FileError as error:
-        raise FileError(f"{path}: {redaction.without_unusual(str(error).removeprefix(f'{path}: '), content)}") from None
+        mistake = str(error).removeprefix(f"{path}: ")
+        raise FileError(f"{path}: {redaction.without_unusual(mistake, content)}") from None  # it may quote a secret
 
 
 def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
@@ -101,23 +109,19 @@ def checked_parts(content: dict[str, Any], sources: dict[str, str], path: Path |
     return parts
 
 
-def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
+def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
     expanded, sources = dict(content), {}
     for kind in (name for name in content if name not in NOT_SERVERS and name in components.describable()):
         entry = content[kind]
         for key in (each for each in ("service", ENDPOINT) if each in entry):
             try:
-                if not urls.is_url(entry[key]):
-                    if re.search("@|://|password", str(entry[key])):  # the schema's message would show a password
-                        raise ValueError("it takes HOST:PORT, a list of those, or one URL, as in env:DATABASE_URL")
-                elif place_of(entry) == CLUSTER:
-                    raise ValueError("a URL needs an entry with containers, machines or processes; or write `endpoint`")
-                elif all_sources(entry.get(ACCOUNT, {})):
+                if _has_url(entry, key) and all_sources(entry.get(ACCOUNT, {})):  # a bad account is reported later
                     expanded[kind] = urls.expand_url(components.entry_of(kind), entry, key, path.resolve().parent)
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
+        # Without a URL, the product may take the same settings from the user's environment, as libpq does.
         if kind not in sources and all_sources(entry.get(ACCOUNT)):
             declared = components.entry_of(kind)
             try:
@@ -127,15 +131,30 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
     return expanded, sources
 
 
+def _has_url(entry: dict[str, Any], key: str) -> bool:
+    """Return whether an entry's key has a connection URL; ValueError for a broken or misplaced one."""
+    if not urls.is_url(entry[key]):
+        if re.search("@|://|password", str(entry[key])):  # the schema's message would show a password
+            raise ValueError("it takes HOST:PORT, a list of those, or one URL, as in env:DATABASE_URL")
+        return False
+    if place_of(entry) == CLUSTER:
+        raise ValueError("a URL needs an entry with containers, machines or processes; or write `endpoint`")
+    return True
+
+
 def with_types(entry: Any) -> Any:
     """Return an entry with each value normalised, also in its nested mappings."""
     if not isinstance(entry, dict):
         return entry
-    inner = {key for key, each in entry.items() if isinstance(each, dict) and key not in ("port", path_keys.HEADERS)}
-    return {str(key): with_types(each) if key in inner else _typed(key, each) for key, each in entry.items()}
+    normalised = {}
+    for key, value in entry.items():
+        # The keys in `port` and `headers` are the user's own names, and must not be taken for ours.
+        is_nested_entry = isinstance(value, dict) and key not in ("port", path_keys.HEADERS)
+        normalised[str(key)] = with_types(value) if is_nested_entry else _normalised(key, value)
+    return normalised
 
 
-def _typed(key: str, value: Any) -> Any:
+def _normalised(key: str, value: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
         if key in (*BOUNDS, LOSS, FAILOVER_WITHIN):
@@ -147,12 +166,13 @@ def _typed(key: str, value: Any) -> Any:
         if key in ("sudo", LOG):
             return scalars.switch(value)
         if key in ("service", ENDPOINT) and isinstance(value, list | str):
-            return ",".join(str(each).strip() for each in (value.split(",") if isinstance(value, str) else value))
+            hosts = value.split(",") if isinstance(value, str) else value
+            return ",".join(str(host).strip() for host in hosts)
         if key == LIBRARIES and isinstance(value, list | str):
-            names = value if isinstance(value, str) else ",".join(map(str, value)) or NO_LIBRARY
+            names = value if isinstance(value, str) else (",".join(map(str, value)) or NO_LIBRARY)
             return names.lower().replace(" ", "")
         if key == "port" and isinstance(value, dict):
-            return {str(server): _typed(key, each) for server, each in value.items()}
+            return {str(server): _normalised(key, each) for server, each in value.items()}
         if key in (UNLISTED, "port", "status", "missing"):
             return scalars.whole(value)
     return value

@@ -27,32 +27,41 @@ from chaosblink.system import redaction
 from chaosblink.system.state import write_private
 
 _CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
+"""Matches any PEM block except a revocation list."""
 _USER = ".user"
 """The ending of the user name's copy."""
 
 
 def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
-    """Remember where a secret came from if that is a file. With `url_of`, it is the password in that product's URL."""
+    """Remember a secret's `source` if that is a file, as in `file:PATH`; a relative path begins at `directory`.
+
+    With `url_of`, the name of a product, the file holds a connection URL, and the secret is the password in it.
+    """
     if source.startswith("file:"):
         write_private(Path(f"{copy}.source"), json.dumps([source, directory, url_of]).encode())
 
 
 def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
-    """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none."""
-    if not (latest := cleaned(_latest(copy))) or latest == refused:
+    """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none.
+
+    `cleaned` turns the original's text into the secret, for example by stripping it.
+    """
+    latest = cleaned(_read_original(copy))
+    if not latest or latest == refused:
         return ""
     if not copy.endswith(_USER):
-        redaction.remember(latest)
+        redaction.remember(latest)  # keeps it out of all output
     with suppress(OSError):  # the run has ended, and removed its secrets
-        _replace(copy, latest)
+        _replace_copy(copy, latest)
     return latest
 
 
 def note_user(copy: str, name: str, source: str, directory: str, url_of: str = "") -> None:
     """Remember where the user of a password came from, if that is a file which still has this name."""
-    note_source(own := copy + _USER, source, directory, url_of)
-    if name and _latest(own) == name:
-        write_private(Path(own), name.encode())
+    user_copy = copy + _USER
+    note_source(user_copy, source, directory, url_of)
+    if name and _read_original(user_copy) == name:
+        write_private(Path(user_copy), name.encode())
 
 
 def current_user(copy: str) -> str:
@@ -74,26 +83,31 @@ def is_followed(copy: str) -> bool:
 
 
 def renew_certificates(service: Service) -> None:
-    """Give later connections the certificates that their files have now. A file that is half written must wait.
+    """Update a service's copies of its certificates from their originals, for the connections that follow.
 
-    An old CA stays trusted, as in an application that has loaded it.
+    An original that is half written is ignored until a later call.
     """
-    copies = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
-    latest = {
-        copy: _latest(copy) for copy, text in copies.items() if _CERTIFICATE_OR_KEY.search(text) and is_followed(copy)
-    }
-    if (authorities := latest.pop(service.ca_file, "")) not in copies.get(service.ca_file, ""):
+    current = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
+    followed = [copy for copy, text in current.items() if _CERTIFICATE_OR_KEY.search(text) and is_followed(copy)]
+    originals = {copy: _read_original(copy) for copy in followed}
+
+    latest_ca = originals.pop(service.ca_file, "")
+    if latest_ca not in current.get(service.ca_file, ""):
         with suppress(ssl.SSLError):
-            ssl.create_default_context(cadata=authorities.encode("ascii", "ignore").decode())
-            _replace(service.ca_file, f"{copies[service.ca_file]}\n{authorities}")
-    newer = {copies[copy]: text for copy, text in latest.items() if text != copies[copy]}
-    if newer and _fit_together(latest.values()):
-        for copy in copies.keys() - {service.ca_file}:  # a product may also keep a certificate and its key in one file
-            updated = copies[copy]
-            for old, new in newer.items():
-                updated = updated.replace(old, new)
-            if updated != copies[copy]:
-                _replace(copy, updated)
+            ssl.create_default_context(cadata=latest_ca.encode("ascii", "ignore").decode())  # raises if incomplete
+            # The old CA stays trusted, as in an application that has loaded it.
+            _replace_copy(service.ca_file, f"{current[service.ca_file]}\n{latest_ca}")
+
+    new_by_old_text = {current[copy]: text for copy, text in originals.items() if text != current[copy]}
+    if not new_by_old_text or not _fit_together(originals.values()):
+        return
+    # Replace the texts inside every copy, because a product may also keep a certificate and its key in one file.
+    for copy in current.keys() - {service.ca_file}:
+        updated = current[copy]
+        for old, new in new_by_old_text.items():
+            updated = updated.replace(old, new)
+        if updated != current[copy]:
+            _replace_copy(copy, updated)
 
 
 def _fit_together(files: Iterable[str]) -> bool:
@@ -104,31 +118,35 @@ def _fit_together(files: Iterable[str]) -> bool:
     keys, certified = [], []
     try:
         for pem in map(str.encode, files):
-            if b"PRIVATE KEY" in pem:
-                keys.append(load_pem_private_key(pem, None).public_key())
-            if b"PRIVATE KEY" not in pem or b"CERTIFICATE" in pem:
+            has_key = b"PRIVATE KEY" in pem
+            if has_key:
+                keys.append(load_pem_private_key(pem, password=None).public_key())
+            if not has_key or b"CERTIFICATE" in pem:  # a file with neither is incomplete, and raises here
                 certified.append(x509.load_pem_x509_certificate(pem).public_key())
     except (TypeError, ValueError):
         return False
     return all(key in certified for key in keys)
 
 
-def _replace(copy: str, latest: str) -> None:
+def _replace_copy(copy: str, latest: str) -> None:
     """Replace a copy atomically, and keep its former value."""
     if (former := Path(copy).read_text(encoding="utf-8")) != latest:
-        with open(f"{copy}.former", "a", encoding="utf-8", opener=_private) as file:
+        with open(f"{copy}.former", "a", encoding="utf-8", opener=_open_private) as file:
             file.write(f"{former}\n")
-        write_private(draft := Path(f"{copy}.{threading.get_native_id()}"), latest.encode())
+        draft = Path(f"{copy}.{threading.get_native_id()}")
+        write_private(draft, latest.encode())
         draft.replace(copy)
 
 
 def other_values(copy: str) -> list[str]:
     """Return a secret's former values, and the one that its source has now."""
-    former = Path(f"{copy}.former")
-    return [*filter(None, (_latest(copy), former.read_text(encoding="utf-8") if former.exists() else ""))]
+    former_file = Path(f"{copy}.former")
+    latest = _read_original(copy)
+    former = former_file.read_text(encoding="utf-8") if former_file.exists() else ""
+    return [text for text in (latest, former) if text]
 
 
-def _latest(copy: str) -> str:
+def _read_original(copy: str) -> str:
     """Return what a copy's original holds now; empty if it has none, or if that cannot be read."""
     if not copy:
         return ""
@@ -144,6 +162,6 @@ def _latest(copy: str) -> str:
         return ""
 
 
-def _private(path: str, flags: int) -> int:
+def _open_private(path: str, flags: int) -> int:
     """Open a file so that only we can read it."""
     return os.open(path, flags, 0o600)

@@ -1,6 +1,8 @@
 """The keys of a platform file that serve the search for single points of failure.
 
-- `servers` lists further servers that hold no data which we check, such as proxies. We only take them away.
+A platform file is the YAML in which the user describes their servers. An entry's place says where they run.
+
+- `servers` lists further servers, such as proxies. We break them in turn, but check none of their data.
 - `groups` names sets of servers that fail together, such as a zone.
 - `accepted_single_points` lists those whose loss the user accepts.
 
@@ -31,12 +33,15 @@ from chaosblink.platforms.file.place_keys import (
 )
 from chaosblink.system.schemas import Schema
 
-GROUPS, ACCEPTED, READY = "groups", "accepted_single_points", "ready"
-"""Two keys of the file, and the key of an entry for the command that tells when a server is ready."""
+GROUPS = "groups"
+ACCEPTED = "accepted_single_points"
+READY = "ready"
+"""The key of an entry for the command that tells when a server is ready."""
 CLIENT = "client"
 """The key that says whether an entry's servers stay on the clients' side of a partition."""
 KEYS = (SERVERS, GROUPS, ACCEPTED)
-EACH, ONE = "each-server", "server"
+EACH = "each-server"
+ONE = "server"
 """How the names of experiments begin that take away each server in turn, or one server by its name."""
 OWN_NAME = re.compile(r"[a-z][a-z0-9-]{0,39}")
 FOR_CLIENTS = ("service", "secret")
@@ -48,31 +53,32 @@ def entries(content: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     return {f"{PREFIX}{name}": entry for name, entry in content.get(SERVERS, {}).items()}
 
 
-def _names(hint: str) -> Schema:
+def _list_of_names(hint: str) -> Schema:
     return {"type": "array", "minItems": 1, "maxItems": 100, "items": text(DESTINATION, "a name"), "description": hint}
 
 
-def _entry(written: Any) -> Schema:
+def _entry_schema(written: Any) -> Schema:
     """Return the schema of an entry. No client connects to its servers, so they need no address."""
     place = place_of(written) if isinstance(written, dict) else CLUSTER
-    place = CLUSTER if place == ENDPOINT else place
+    if place == ENDPOINT:  # not allowed here; the cluster's schema reports the key as unknown
+        place = CLUSTER
     keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in FOR_CLIENTS}
     keys[CLIENT] = text("yes|no", "true or false")
     if place != CLUSTER:
         hint = f"a list of names, as in {place}: [etcd1, etcd2]"
         keys |= {place: keys[place] | {"type": "array", "description": hint}, READY: COMMAND}
     places = f"{CONTAINERS}, {MACHINES}, {PROCESSES}, or a namespace and a selector"
-    return mapping(keys, f"a mapping with {places}", PLACES[place].required)
+    return mapping(keys, f"a mapping with {places}", required=PLACES[place].required)
 
 
 def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
     """Return the schemas of these keys in a file with this content."""
     written = content[SERVERS] if isinstance(content.get(SERVERS), dict) else {}
-    members = _names("a list of entries, servers, machines or nodes, as in [db1, etcd1]")
+    members = _list_of_names("a list of entries, servers, machines or nodes, as in [db1, etcd1]")
     return {
-        SERVERS: mapping({name: _entry(entry) for name, entry in written.items()}),
+        SERVERS: mapping({name: _entry_schema(entry) for name, entry in written.items()}),
         GROUPS: {"type": "object", "additionalProperties": members, "description": "a mapping, as in {zone-a: [db1]}"},
-        ACCEPTED: _names("a list of entries, servers or groups, as in [haproxy]"),
+        ACCEPTED: _list_of_names("a list of entries, servers or groups, as in [haproxy]"),
     }
 
 
@@ -80,6 +86,7 @@ def is_taken(name: str, kinds: Iterable[str]) -> bool:
     """Return whether a name is already the beginning of an experiment for these kinds of server."""
     taken = {EACH, ONE}
     for kind in (components.KNOWN[each] for each in kinds):
+        # `working` are the roles of its healthy servers, and `leading` is that of its leader.
         roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]
         taken |= {kind.name, *(f"{kind.name}-{role}" for role in roles)}
     return name in taken or name.startswith(f"{ONE}-")

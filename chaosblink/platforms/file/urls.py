@@ -1,8 +1,11 @@
 """Reads a connection URL in a platform file, as in `service: env:DATABASE_URL`.
 
-`expand_url` replaces it with the plain keys that the user could have written. The password is left where it is, and
-`password` fetches it when a client needs it. No message quotes a URL, because it may hold that password. Everywhere,
-`kind` is the product's `Entry`, which knows the schemes and options of its URLs.
+A platform file is the YAML in which the user describes their servers, and an entry is its mapping for one product.
+`expand_url` replaces the URL with the plain keys that the user could have written. The password is left where it is,
+and `password` fetches it when a client needs it. No message quotes a URL, because it may hold that password.
+
+Everywhere, `kind` is the product's `Entry` class. Its `schemes` map each URL scheme to the default port, and its
+`from_url` turns a URL into settings and the paths of certificate files.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ URL = re.compile(
 LINE = re.compile(r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$""")
 """A URL alone, or as a variable's value in a `.env` file. python-dotenv would cut a URL alone at its first = or #."""
 _USUAL_NAME = re.compile(r"[A-Z_][A-Z0-9_]*|[/.~].*|.*\.[a-z]{2,4}")
-"""A variable or a path. Other text may be the secret itself, as when a shell has expanded `env:$PASSWORD`."""
+"""A variable's name or a path. Other text may be the secret itself, if a shell has expanded `env:$PASSWORD`."""
 MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and % in a user or password"
 
 
@@ -62,9 +65,12 @@ def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Pa
     written = entry[key]
     url = read_url(kind, written, directory)
     from_url = kind.from_url(url)
-    if from_url.pop("password", "") and not SOURCE.fullmatch(written):
+    has_password = bool(from_url.pop("password", ""))
+    is_in_platform_file = not SOURCE.fullmatch(written)
+    if has_password and is_in_platform_file:
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
-    return with_url_values(kind, entry, from_url) | {key: ",".join(authority(*each) for each in url.hosts)}
+    hosts = ",".join(authority(host, port) for host, port in url.hosts)
+    return with_url_values(kind, entry, from_url) | {key: hosts}
 
 
 def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: Values) -> dict[str, Any]:
@@ -84,7 +90,8 @@ def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
     if FROM_URL not in entry:
         return {}
     try:
-        return {"password": kind.from_url(read_url(kind, entry[FROM_URL], entry["directory"])).get("password", "")}
+        url = read_url(kind, entry[FROM_URL], entry["directory"])
+        return {"password": kind.from_url(url).get("password", "")}
     except ValueError as error:
         raise PlatformError(f"{ENDPOINT if ENDPOINT in entry else 'service'}: {error}") from None
 
@@ -94,39 +101,61 @@ def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
     if not kind.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
     text = value_of(written, directory) if SOURCE.fullmatch(written) else written
-    lines = {line[2] for line in LINE.finditer(text)}
-    fitting = [each for each in lines if re.split("[:+]", each.removeprefix("jdbc:"))[0].lower() in kind.schemes]
-    if len(fitting) != 1:
-        starts = " or ".join(f"{scheme}://" for scheme in kind.schemes)
-        raise ValueError(f"it takes one URL that starts with {starts}, but found {len(fitting)}")
-    if not (parts := URL.fullmatch(fitting[0])):
+    if not (parts := URL.fullmatch(_only_url(kind, text))):
         raise ValueError(MALFORMED)
     if (parts["driver"] or "").lower() in ("ssl", "tls"):
         raise ValueError("its scheme is not supported; demand TLS as in docs/reference/platform-file.md")
-    pairs = [each.partition("=") for each in (parts["query"] or "").split("&") if each]
+    scheme = parts["scheme"].lower()
+    options = _options(parts["query"] or "")
+
+    # The options override the hosts and the account, as they do in libpq.
+    written_hosts = options.get("host") or unquote(parts["hosts"])
+    hosts = _hosts(written_hosts, ports=options.get("port") or str(kind.schemes[scheme]))
+    has_port = bool(options.get("port") or re.search(r":\d+(,|\Z)", options.get("host") or parts["hosts"]))
+    user, _, secret = map(unquote, (parts["account"] or "").partition(":"))
+    user = options.get("user", options.get("username", user))
+    secret = options.get("password", secret)
+    path = unquote(parts["path"] or "")
+    return Url(scheme, hosts, user, secret, path, options, has_port)
+
+
+def _only_url(kind: type[Entry], text: str) -> str:
+    """Return the one URL of this product in a text, which may be a whole `.env` file; ValueError unless it has one."""
+    fitting = []
+    for url in {line[2] for line in LINE.finditer(text)}:
+        scheme = re.split("[:+]", url.removeprefix("jdbc:"))[0]
+        if scheme.lower() in kind.schemes:
+            fitting.append(url)
+    if len(fitting) != 1:
+        starts = " or ".join(f"{scheme}://" for scheme in kind.schemes)
+        raise ValueError(f"it takes one URL that starts with {starts}, but found {len(fitting)}")
+    return fitting[0]
+
+
+def _options(query: str) -> dict[str, str]:
+    """Parse the text after a URL's question mark; ValueError if that seems to be the rest of a password."""
+    pairs = [option.partition("=") for option in query.split("&") if option]
+    # In `db://user:pass?word@host`, the beginning of the password would pass for a host, and be shown.
     if any("@" in name + value and name not in ("user", "username", "password") for name, _, value in pairs):
-        raise ValueError(MALFORMED)  # the password has a question mark, and its first part would pass for a host
+        raise ValueError(MALFORMED)
     options = {unquote(name): unquote(value) for name, _, value in pairs}
     for key in options.keys() & {"host", "port"}:  # SQLAlchemy repeats them for a list of hosts
         options[key] = ",".join(unquote(value) for name, _, value in pairs if unquote(name) == key)
-    # The options override the account and the hosts, as they do in libpq.
-    user, _, secret = map(unquote, (parts["account"] or "").partition(":"))
-    scheme = parts["scheme"].lower()
-    hosts = _hosts(options.get("host") or unquote(parts["hosts"]), options.get("port") or str(kind.schemes[scheme]))
-    user, secret = options.get("user", options.get("username", user)), options.get("password", secret)
-    has_port = bool(options.get("port") or re.search(r":\d+(,|\Z)", options.get("host") or parts["hosts"]))
-    return Url(scheme, hosts, user, secret, unquote(parts["path"] or ""), options, has_port)
+    return options
 
 
 def _hosts(written: str, ports: str) -> list[tuple[str, int]]:
     """Return the hosts of `a,b:5433`. `ports` has one port for all hosts without their own, or one for each."""
-    hosts, usual, places = written.split(","), ports.split(","), []
-    for number, host in enumerate(hosts):
+    default_ports = ports.split(",")
+    addresses = []
+    for number, host in enumerate(written.split(",")):
         if not host or host.startswith("/"):
             raise ValueError("its URL names no host; a Unix socket cannot be tested, so name a host and a port")
-        whole = host if re.search(r":\d+\Z", host) else f"{host}:{usual[min(number, len(usual) - 1)]}"
-        name, _, port = whole.rpartition(":")
-        if not re.fullmatch(ADDRESS, whole, re.ASCII) or int(port) > 65535:
+        default_port = default_ports[min(number, len(default_ports) - 1)]
+        has_port = re.search(r":\d+\Z", host)
+        address = host if has_port else f"{host}:{default_port}"
+        name, _, port = address.rpartition(":")
+        if not re.fullmatch(ADDRESS, address, re.ASCII) or int(port) > 65535:
             raise ValueError(MALFORMED)
-        places.append((name.strip("[]"), int(port)))
-    return places
+        addresses.append((name.strip("[]"), int(port)))
+    return addresses

@@ -3,6 +3,9 @@
 A platform file is the YAML file in which users describe their servers, with one entry for each component. Its `account`
 names the source of each secret: `env:VARIABLE`, `file:PATH`, or `container:VARIABLE`. The secrets are copied to private
 files, and `rotation` notes their sources, so that a changed secret is read again.
+
+A `Part` is one entry. `part.written` is what the user wrote, and `part.entry` is what the product declares about its
+account. A `Service` has the address, settings and secret files with which our clients connect.
 """
 
 from __future__ import annotations
@@ -26,33 +29,50 @@ from chaosblink.platforms.hosts.shell import Failed
 def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     """Return how clients reach an entry's servers, and write its secrets to files in a private folder."""
     sources = part.written.get(ACCOUNT, {})
-    read = {name: _value(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
-    values = part.entry.values(part.written, urls.password(part.entry, server.entry), read)
+    secrets = {name: _read_secret(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
+    url_password = urls.password(part.entry, server.entry)
+    values = part.entry.values(part.written, url_password, secrets)
     values |= {key: authority(*_resolved_address(written)) for key, written in part.endpoints.items()}
+
     needed = part.entry.needed(values) if sources or part.entry.needs_account else ()
-    for name in (each for each in needed if each not in values):
-        key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
-        raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
-    service, directory = _with_address(part, values, private), server.entry.get("directory", "")
-    url = server.entry.get(urls.FROM_URL, "")
+    for name in needed:
+        if name not in values:
+            key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
+            raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
+    service = _with_address(part, values, private)
+    _note_sources(part, server, service)
+    return service
+
+
+def _note_sources(part: Part, server: HostedServer, service: Service) -> None:
+    """Record where each secret came from, so that clients notice when the user replaces it during the run."""
+    sources = part.written.get(ACCOUNT, {})
+    directory = server.entry.get("directory", "")
+    url_source = server.entry.get(urls.FROM_URL, "")
     for name, copy in service.files.items():
         if name in sources:
             rotation.note_source(copy, sources[name], directory)
         elif name == "password":
-            rotation.note_source(copy, url, directory, url_of=part.kind)
-    if (copy := service.files.get("password", "")) and rotation.is_followed(copy):
-        source = (sources["username"], directory) if "username" in sources else (url, directory, part.kind)
-        rotation.note_user(copy, service.value("username"), *source)
-    return service
+            rotation.note_source(copy, url_source, directory, url_of=part.kind)
+
+    password_copy = service.files.get("password", "")
+    if password_copy and rotation.is_followed(password_copy):  # the user name may change with the password
+        user = service.value("username")
+        if "username" in sources:
+            rotation.note_user(password_copy, user, sources["username"], directory)
+        else:
+            rotation.note_user(password_copy, user, url_source, directory, url_of=part.kind)
 
 
 def _with_address(part: Part, values: dict[str, str], private: Path) -> Service:
     """Return the service with the address at which clients reach it."""
     if not part.service:
-        return part.for_clients(values, ("", 0), "", private)
-    located = [(resolved(host), port) for host, port in part.entrances]
-    followed = part.entrances if part.entry.has_data else located  # a store may fail over by moving its name
-    return part.for_clients(values, joined(followed), part.entrances[0][0], private)
+        return part.for_clients(values, entrance=("", 0), host="", private=private)
+    by_address = [(resolved(host), port) for host, port in part.entrances]
+    # A server with data may fail over by moving its DNS name, so its clients keep the name.
+    entrances = part.entrances if part.entry.has_data else by_address
+    first_host, _ = part.entrances[0]
+    return part.for_clients(values, entrance=joined(entrances), host=first_host, private=private)
 
 
 def of_any(key: str, source: str, servers: list[HostedServer]) -> str:
@@ -62,7 +82,7 @@ def of_any(key: str, source: str, servers: list[HostedServer]) -> str:
         servers = [one for one in servers if isinstance(one, Container) and name in engine.variables(one.inspected())]
     if not servers:
         raise PlatformError(f"{key}: no container of the file has a variable {name}; write env:VARIABLE or file:PATH")
-    return _value(key, source, servers[0])
+    return _read_secret(key, source, servers[0])
 
 
 def _resolved_address(written: str) -> tuple[str, int]:
@@ -70,7 +90,7 @@ def _resolved_address(written: str) -> tuple[str, int]:
     return resolved(host), port
 
 
-def _value(key: str, source: str, server: HostedServer) -> str:
+def _read_secret(key: str, source: str, server: HostedServer) -> str:
     """Return the secret from one source. `key` is its place in the platform file, for an error's message."""
     scheme, _, name = source.partition(":")
     if scheme in ("env", "file"):
@@ -79,11 +99,14 @@ def _value(key: str, source: str, server: HostedServer) -> str:
         except ValueError as error:
             raise PlatformError(f"{key}: {error}") from None
     assert isinstance(server, Container)
-    return _of_container(key, name, server)
+    return _read_from_container(key, name, server)
 
 
-def _of_container(key: str, name: str, container: Container) -> str:
-    """Return a variable's value; as in the usual images, one that ends in `_FILE` names a file with the value."""
+def _read_from_container(key: str, name: str, container: Container) -> str:
+    """Return the value of a container's variable, or of an option of its command if `name` is like `--password`.
+
+    As in the usual images, a variable that ends in `_FILE` names a file with the value.
+    """
     if name.startswith("--"):
         if value := value_of_option(container.inspected(), name):
             return value
@@ -101,9 +124,11 @@ def _of_container(key: str, name: str, container: Container) -> str:
 
 def value_of_option(container: engine.Inspected, option: str) -> str:
     """Return the value of an option in a container's command, also within `sh -c`; empty if it has none."""
-    words, variables = [container["Path"], *(container.get("Args") or ())], engine.variables(container)
+    words = [container["Path"], *(container.get("Args") or ())]
+    variables = engine.variables(container)
     for before, script in pairwise(list(words)):
-        if re.fullmatch("-[a-z]*c", before):
+        is_shell_script = re.fullmatch("-[a-z]*c", before)  # `-c`, or `-ec` and the like
+        if is_shell_script:
             with suppress(ValueError):  # quotes that only a shell understands
                 words += [Template(word).safe_substitute(variables) for word in shlex.split(script)]
     for word, following in pairwise([*words, ""]):

@@ -3,6 +3,10 @@
 When a partition spares the run's clients, it must also spare the servers through which they reach the victim. An entry
 of the file may say whether its servers are such clients (`is_client`). If it does not, a server counts as one if it
 listens at an address to which the run's clients connect.
+
+A platform file is the YAML in which the user describes their servers, with one entry for each component (a kind of
+server). The victim is the server that is cut off, and every server that is no client is its peer. A `NetworkView` is a
+server together with its addresses.
 """
 
 from __future__ import annotations
@@ -27,15 +31,17 @@ class ClientSide:
         [self.victim] = [each for each in servers if each.instance.name == victim.name]
         components = _client_components(target, servers, victim)
         clients = [each for each in servers if each.instance.component in components]
-        of_peers = {address for each in servers if each not in clients for address in each.addresses}
+        peer_addresses = {address for each in servers if each not in clients for address in each.addresses}
         self.beside = [each for each in clients if each.shares_network(self.victim)]
         """The clients that are processes in the victim's own network."""
-        self.addresses = sorted({address for each in clients for address in each.addresses} - of_peers)
+        self.addresses = sorted({address for each in clients for address in each.addresses} - peer_addresses)
         """The clients' addresses, except any that a peer of the victim has too."""
-        self.cut_off = [
-            each.instance.name for each in clients if each not in self.beside and each.addresses <= of_peers
-        ]
+        self.cut_off: list[str] = []
         """The names of the clients that are cut off all the same, because no rule can tell them from a peer."""
+        for client in clients:
+            has_own_address = bool(client.addresses - peer_addresses)
+            if client not in self.beside and not has_own_address:
+                self.cut_off.append(client.instance.name)
         self.spared = [each.instance.name for each in clients if each.instance.name not in self.cut_off]
         """The names of all other clients."""
 
@@ -44,8 +50,9 @@ def _client_components(target: HostsTarget, servers: list[NetworkView], victim: 
     """Return the components whose servers count as clients. The victim's own never does."""
     declared = {name: part.is_client for name, part in target.parts.items() if name != victim.component}
     entrances = set(_entrances(target))
-    undeclared = [each for each in servers if declared.get(each.instance.component, False) is None]
-    detected = {each.instance.component for each in undeclared if _serves(each, entrances)}
+    left_open = {name for name, is_client in declared.items() if is_client is None}
+    undeclared = [each for each in servers if each.instance.component in left_open]
+    detected = {each.instance.component for each in undeclared if _listens_at(each, entrances)}
     return {name for name, is_client in declared.items() if is_client} | detected
 
 
@@ -54,16 +61,17 @@ def _view_of(target: HostsTarget, instance: Instance) -> NetworkView:
     server = target.server(instance)
     with suppress(PlatformError):
         return reach.view_of(instance, server, target.network(instance.name))
-    with suppress(PlatformError):  # a server that is no store need not let the suite into its network
+    # A proxy or application need not let us into its network. Its container engine or its host may know the addresses.
+    with suppress(PlatformError):
         if isinstance(server, engine.Container):
-            return reach.view_of(instance, server, {})
+            return reach.view_of(instance, server, network={})
         network, _name, *addresses = server.shell.run("identity").split()
         return NetworkView(instance, server, {"id": network, "addresses": ",".join(addresses)})
-    return NetworkView(instance, server, {})
+    return NetworkView(instance, server, network={})
 
 
 def _entrances(target: HostsTarget) -> Iterator[rules.End]:
-    """Yield where the run's clients connect: each entry's `service`, and each path's URL."""
+    """Yield where the run's clients connect: each entry's `service`, and the URLs of the user's application."""
     named = [entrance for part in target.parts.values() for entrance in part.entrances]
     for url in (urlsplit(path["url"]) for path in target.parts.paths.values()):
         named.append((url.hostname or "", url.port or (443 if url.scheme == "https" else 80)))
@@ -72,19 +80,20 @@ def _entrances(target: HostsTarget) -> Iterator[rules.End]:
             yield rules.End(resolved(host), port)
 
 
-def _serves(view: NetworkView, entrances: set[rules.End]) -> bool:
+def _listens_at(view: NetworkView, entrances: set[rules.End]) -> bool:
     """Return whether a server is what listens at one of these addresses."""
     server = view.server
     with suppress(PlatformError):
         machine = {resolved(server.host.hostname()), *view.addresses}
-        if not server.host.destination:
+        is_on_this_machine = not server.host.destination
+        if is_on_this_machine:
             machine |= {each.address for each in entrances if ipaddress.ip_address(each.address).is_loopback}
         ports = {each.port for each in entrances if each.address in machine}
         if isinstance(server, engine.Container):
             bindings = (server.inspected()["NetworkSettings"].get("Ports") or {}).values()
             published = {int(each["HostPort"]) for binding in bindings for each in binding or ()}
             return bool(ports & published) or any(each.address in view.addresses for each in entrances)
-        pids = {*map(int, server.shell.run("all_pids").split())}
+        pids = {int(pid) for pid in server.shell.run("all_pids").split()}  # the server's own processes
         sockets = rules.sockets(server.shell.run("ss -Htanp 2>/dev/null"))
         return any(each.listens and each.local.port in ports and each.pids & pids for each in sockets)
     return False

@@ -2,6 +2,9 @@
 
 The answer is stored as the lines that the user has seen, so a later run asks again only if it would do more. The basic
 faults (kill, stop, freeze, partition) are always included; any other needs its own consent.
+
+The servers come from the user's platform file, and `parts` are its entries. If they are `managed` services, the only
+fault is their failover. The file's `paths` are HTTP requests to the user's own application.
 """
 
 from __future__ import annotations
@@ -34,6 +37,8 @@ BY_PLACE = {
 """What a partition does besides cutting off the server, by the key under which an entry names its servers."""
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
 _REQUESTS = "allowed-requests.json"
+_LOGIN_OR_QUERY = re.compile(r"(?<=//).*@|[?#].*")
+"""Matches `user:password@` and `?query` in a URL."""
 
 
 def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
@@ -41,43 +46,59 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
 
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
-    servers, file = _servers_and_commands(target), target.state / "allowed.json"
+    server_lines = _servers_and_commands(target)
+    file = target.state / "allowed.json"
     beyond_basic = {fault for fault in kinds if not recording_traits.of(fault).basic} - {FAILOVER}
-    needed = set() if target.parts.managed else beyond_basic
+    needed_faults = set() if target.parts.managed else beyond_basic
     stored = _stored(file)
-    if {*servers, *_fault_lines(needed)} <= stored:
+    has_agreed_before = {*server_lines, *_fault_lines(needed_faults)} <= stored
+    if has_agreed_before:
         to_requests(target.parts, target.state, yes)
         return
+
+    shown_faults = _show_what_runs_do(target, server_lines, needed_faults, ttl_s)
+    requests = _requests(target.parts)
+    _show_requests(requests)
+    _ask_user(yes)
+
+    _store(target.state / _REQUESTS, requests)
+    # Consent to other faults stays valid, unless the servers or commands have changed.
+    still_valid = stored if set(server_lines) <= stored else set()
+    _store(file, {*still_valid, *server_lines, *_fault_lines(shown_faults)})
+
+
+def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faults: set[str], ttl_s: float) -> set[str]:
+    """Print the servers, the faults and their side effects. Return the faults beyond the basic ones that were shown."""
+    is_managed = target.parts.managed
     places = {part.place for part in target.parts.values()}
-    action = (
-        "test a failover of these services" if target.parts.managed else "kill, freeze, stop and cut off these servers"
-    )
+    action = "test a failover of these services" if is_managed else "kill, freeze, stop and cut off these servers"
     click.echo(f"Runs with this file {action}, which can lose data:")
-    click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
-    usual = {} if target.parts.managed else recording_traits.of_engine()
-    listed = {fault for fault, traits in usual.items() if traits.consent and not traits.on_request}
-    _explain_faults(listed)
-    if others := sorted(needed - listed):
-        click.echo(f"This run may also inject: {', '.join(others)}.")
-        _explain_faults(others)
+    side_effects = [text for place, text in BY_PLACE.items() if place in places]
+    click.echo("\n".join([*(f"  {line}" for line in server_lines), *side_effects]))
+
+    # The usual faults are shown even if this run does not need them, so that later runs need not ask again.
+    engine_faults = {} if is_managed else recording_traits.of_engine()
+    usual_faults = {fault for fault, traits in engine_faults.items() if traits.consent and not traits.on_request}
+    _explain_faults(usual_faults)
+    if further_faults := sorted(needed_faults - usual_faults):
+        click.echo(f"This run may also inject: {', '.join(further_faults)}.")
+        _explain_faults(further_faults)
+
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
-    if ttl_s and not target.parts.managed:
+    if ttl_s and not is_managed:
         click.echo(f"If this run dies or loses its connection, a timer ends each fault after at most {ttl_s:g} s.")
-    _tell_of_requests(requests := _requests(target.parts))
-    _ask(yes)
-    _store(target.state / _REQUESTS, requests)
-    earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
-    _store(file, {*earlier, *servers, *_fault_lines(listed | needed)})
+    return usual_faults | needed_faults
 
 
 def to_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
     """Raise PlatformError unless the user agrees to the requests that may write, or has agreed to them before."""
     requests = [f"{line}, in cluster {cluster}" if cluster else line for line in _requests(parts)]
-    if {*requests} <= (stored := _stored(state / _REQUESTS)):
+    stored = _stored(state / _REQUESTS)
+    if set(requests) <= stored:
         return
-    _tell_of_requests(requests)
-    _ask(yes)
+    _show_requests(requests)
+    _ask_user(yes)
     with suppress(OSError):  # a check in a cluster needs no state folder; without one, it asks again
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         _store(state / _REQUESTS, {*stored, *requests})
@@ -88,18 +109,19 @@ def _requests(parts: Parts) -> list[str]:
     lines = []
     for name, path in parts.paths.items():
         method = path.get("method", "POST" if "body" in path else "GET")
-        if method.upper() not in ("GET", "HEAD") or READ_BACK in path:
-            lines.append(f"paths.{name}: {method} {re.sub(r'(?<=//).*@|[?#].*', '', path['url'])}")
+        may_write = method.upper() not in ("GET", "HEAD") or READ_BACK in path  # only a write is read back
+        if may_write:
+            lines.append(f"paths.{name}: {method} {_LOGIN_OR_QUERY.sub('', path['url'])}")
     return lines + ([f"locustfile: every request of {parts.locustfile}"] if parts.locustfile else [])
 
 
-def _tell_of_requests(requests: list[str]) -> None:
+def _show_requests(requests: list[str]) -> None:
     if requests:
         click.echo("These requests may write to your application, and what they write is not removed:")
         click.echo("\n".join(f"  {line}" for line in requests))
 
 
-def _ask(yes: bool) -> None:
+def _ask_user(yes: bool) -> None:
     if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
         raise PlatformError("nothing was changed; --yes allows it")
 
@@ -121,8 +143,10 @@ def _explain_faults(faults: Collection[str]) -> None:
 
 
 def _servers_and_commands(target: HostsTarget) -> list[str]:
+    """Return a line for each server, for each special risk, and for each of the user's commands that a run starts."""
     lines = [f"{component}: {server.described()}" for component, server in target.servers.values()]
-    lines += [] if target.parts.managed else _hazards(target)
+    if not target.parts.managed:
+        lines += _hazards(target)
     purposes = {
         "hand_over": "to hand over",
         AFTER_START: "after a start, on this machine",
@@ -137,7 +161,9 @@ def _servers_and_commands(target: HostsTarget) -> list[str]:
 def _hazards(target: HostsTarget) -> Iterator[str]:
     """Yield a line for each server whose faults can harm more than itself."""
     for name, (component, server) in target.servers.items():
-        if not is_other(component) and (hazard := components.KNOWN[component].advice().hazard(server.output_of)):
+        if is_other(component):  # we do not know its product
+            continue
+        if hazard := components.KNOWN[component].advice().hazard(server.output_of):
             yield f"{component}: {name} {hazard}"
 
 

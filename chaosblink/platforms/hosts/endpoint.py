@@ -1,4 +1,7 @@
-"""A managed service, of which only an endpoint is known. It counts as one server: whichever answers there."""
+"""A managed service, such as a cloud database, of which only an endpoint is known.
+
+It counts as one server: whichever answers at that address. `entry` is its mapping in the user's platform file.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +22,14 @@ class Endpoint(HostedServer):
 
     def locate(self) -> Location:
         """Keep the host's name, because providers fail over by giving it another address."""
-        places = entrances(self.entry[ENDPOINT])
-        for host, _ in places:
-            resolved(host)
-        return Location(*joined(places))
+        addresses = entrances(self.entry[ENDPOINT])
+        for host, _ in addresses:
+            resolved(host)  # raises if the name does not exist
+        return Location(*joined(addresses))
 
     def lifetime(self) -> Lifetime:
-        """Return a life that never ends: only the product's own protocol tells whether a server runs."""
-        return Lifetime(0, 0.0)
+        """Report it as always running, because we cannot see a managed service's processes."""
+        return Lifetime(pid=0, started=0.0)
 
     def described(self) -> str:
         command = redacted(self.entry.get(FAILOVER, ""))
@@ -38,7 +41,10 @@ class Endpoint(HostedServer):
 
 
 def only_leader(servers: Server, endpoint: Instance) -> str:
-    """Return the leader behind an endpoint; PlatformError unless another answer there would prove a failover."""
+    """Return the identity of the leader behind an endpoint, before a failover. `servers` is the product's client.
+
+    PlatformError unless every connection reaches that same leader. Only then does another answer prove a failover.
+    """
     try:
         answers = [servers.identified(endpoint) for _ in range(CONNECTIONS)]
     except Exception as error:  # client libraries raise their own types

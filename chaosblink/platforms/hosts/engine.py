@@ -1,7 +1,8 @@
 """Finds the user's `docker` or `podman`, and acts on the servers that are containers.
 
 An entry is one component's mapping in the platform file, the user's description of their servers. The engine may be on
-this machine or behind ssh, and all commands run in a shell next to it.
+this machine or behind ssh, and all commands run in a shell next to it. A `Host` is such a machine: its ssh
+`destination` is empty for this one. `CALLERS` is the user's own environment.
 """
 
 from __future__ import annotations
@@ -40,51 +41,57 @@ def find(entry: dict[str, Any]) -> dict[str, str]:
     A fault is undone by a timer next to the engine. So a context that leads through ssh is followed to its machine.
     """
     host = Host.of(entry)
-    errors, answering = [], []
+    candidates = [entry["engine"]] if "engine" in entry else list(PROGRAMS)
+    errors = []
+    answering = []
     with Shell(host) as shell:
-        for named in [entry["engine"]] if "engine" in entry else PROGRAMS:
-            if not shell.succeeds(f"command -v {named}"):
+        for candidate in candidates:
+            if not shell.succeeds(f"command -v {candidate}"):
                 continue
-            program = "podman" if named == "docker" and shell.succeeds(IS_PODMAN) else named
+            program = "podman" if candidate == "docker" and shell.succeeds(IS_PODMAN) else candidate
             try:
-                engine_host = _machine_of(shell, program)
+                engine_host = _host_of_engine(shell, program)
                 socket_prefix = ""
-                if engine_host.destination == host.destination:  # otherwise this would cost a login of its own
-                    socket_prefix = _on_socket(engine_host)
+                # See whether the engine answers, unless it is on another machine, which would cost another login.
+                if engine_host.destination == host.destination:
+                    socket_prefix = _socket_variables(engine_host)
                     shell.run(f"{socket_prefix}{program} ps --quiet")
             except Failed as error:
                 errors.append(str(error))
-            else:
-                socket = {"engine_socket": engine_host.engine_socket} if engine_host.engine_socket else {}
-                answering.append({"engine": program, "ssh": engine_host.destination} | socket)
-                if shell.succeeds(socket_prefix + _has_first(program, entry)):
-                    return answering[-1]
+                continue
+            keys = {"engine": program, "ssh": engine_host.destination}
+            if engine_host.engine_socket:
+                keys["engine_socket"] = engine_host.engine_socket
+            if shell.succeeds(socket_prefix + _test_for_first_container(program, entry)):
+                return keys
+            answering.append(keys)
     if answering:
-        return answering[0]
+        return answering[0]  # none has the container, which is reported when it is looked up
     missing = f"{entry.get('engine', 'docker or podman')} is not installed on {host}"
     raise PlatformError(f"no container engine answers: {'; '.join(errors) or missing}")
 
 
-def _has_first(program: str, entry: dict[str, Any]) -> str:
+def _test_for_first_container(program: str, entry: dict[str, Any]) -> str:
     """Return the command that tells whether an engine has the entry's first container, if there is a choice."""
     if "engine" in entry or not entry.get(CONTAINERS):
         return "true"
-    return f"{shlex.join([program, 'container', 'inspect', '--', next(iter(entry[CONTAINERS]))])} >/dev/null"
+    first_container = next(iter(entry[CONTAINERS]))
+    return f"{shlex.join([program, 'container', 'inspect', '--', first_container])} >/dev/null"
 
 
-def _on_socket(host: Host) -> str:
+def _socket_variables(host: Host) -> str:
     """Return the words that send one command to a host's chosen engine."""
     socket = shlex.quote(host.engine_socket)
     return f"DOCKER_HOST={socket} CONTAINER_HOST={socket} " if host.engine_socket else ""
 
 
-def _machine_of(shell: Shell, program: str) -> Host:
+def _host_of_engine(shell: Shell, program: str) -> Host:
     """Return the host on which a program's engine really runs; PlatformError if ssh does not lead there."""
     if shell.host.destination:
         return shell.host
     if shell.host.sudo and any(map(CALLERS.get, CHOOSING[program])):
         with Shell(Host()) as as_caller:  # sudo drops the variables with which the user has chosen the engine
-            engine_host = _machine_of(as_caller, program)
+            engine_host = _host_of_engine(as_caller, program)
             socket = engine_host.engine_socket if engine_host.destination else _endpoint(as_caller, program)
         return replace(shell.host, destination=engine_host.destination, engine_socket=socket)
     endpoint = _endpoint(shell, program)
@@ -119,7 +126,8 @@ def inspect(shell: Shell, program: str, names: list[str]) -> list[Inspected]:
 
 def variables(container: Inspected) -> dict[str, str]:
     """Return a container's environment."""
-    return {name: value for name, _, value in (each.partition("=") for each in container["Config"].get("Env") or ())}
+    assignments = [assignment.partition("=") for assignment in container["Config"].get("Env") or ()]
+    return {name: value for name, _, value in assignments}
 
 
 def published(container: Inspected, port: int) -> tuple[str, int] | None:
@@ -128,14 +136,20 @@ def published(container: Inspected, port: int) -> tuple[str, int] | None:
     if not bindings:
         return None
     address = bindings[0].get("HostIp", "")
-    return "" if address in ("0.0.0.0", "::") else address, int(bindings[0]["HostPort"])
+    if address in ("0.0.0.0", "::"):
+        address = ""
+    return address, int(bindings[0]["HostPort"])
 
 
 def of_networks(container: Inspected, *keys: str) -> list[str]:
     """Return the values of these keys, such as `IPAddress`, in all networks of a container."""
     networks = (container["NetworkSettings"].get("Networks") or {}).values()
-    values = [network.get(key) or [] for key in keys for network in networks]
-    return list(dict.fromkeys(each for value in values for each in ([value] if isinstance(value, str) else value)))
+    values: list[str] = []
+    for key in keys:
+        for network in networks:
+            value = network.get(key) or []
+            values += [value] if isinstance(value, str) else value  # `Aliases` is a list
+    return list(dict.fromkeys(values))
 
 
 class Container(HostedServer):
@@ -153,17 +167,19 @@ class Container(HostedServer):
 
     def locate(self) -> Location:
         """Prefer the file's address, then a published port, then the container's own address."""
-        details, port = self.inspected(), self.entry["port"]
+        details = self.inspected()
+        port = self.entry["port"]
         own_addresses = of_networks(details, *ADDRESSES)
         known_as = (self.name, details["Config"]["Hostname"], *own_addresses, *of_networks(details, "Aliases"))
         if written := self.written_address(CONTAINERS):
             return Location(*written, known_as)
         if details["HostConfig"]["NetworkMode"] == "host":
             return Location(resolved(self.host.hostname()), port, known_as)
-        if outer := published(details, port):
-            return Location(self._from_here(outer[0]), outer[1], known_as)
+        if binding := published(details, port):
+            bound_address, published_port = binding
+            return Location(self._reachable_address(bound_address), published_port, known_as)
         if not _is_up(details):
-            return Location("", port, known_as)
+            return Location(address="", port=port, known_as=known_as)
         if self.host.destination or not own_addresses or self._is_rootless():
             remedy = f"publish it, or write {{{self.name}: ADDRESS:PORT}} in `containers`"
             raise PlatformError(f"this machine cannot reach port {port} of {self.name}: {remedy}")
@@ -183,6 +199,7 @@ class Container(HostedServer):
         return [self.inspected()["Id"]]
 
     def cannot(self, fault: str) -> str:
+        """Return why `kill`, `stop`, `pause` or `isolate` is impossible for it; empty if it is possible."""
         details = self.inspected()
         if fault in ("kill", "stop"):
             if details["HostConfig"].get("AutoRemove"):
@@ -201,10 +218,12 @@ class Container(HostedServer):
         return self.shell.run(f'{assigned(path=path)}inside cat -- "$path" 2>/dev/null')
 
     def check_undo(self) -> None:
-        undo_needs.check(self.shell, {})
+        """Raise PlatformError if the timer that undoes a fault could not run on the engine's machine."""
+        undo_needs.check(self.shell, commands={})
 
     def network(self) -> dict[str, str]:
-        for way in self._ways():
+        """Return the shell variables for the first way into its network that has nft or iptables."""
+        for way in self._ways_into_network():
             if tool := self.firewall_tool(**way):
                 return way | {"tool": tool}
         if image := self.entry.get("tools_image"):
@@ -214,11 +233,18 @@ class Container(HostedServer):
         )
 
     def gateways(self) -> list[str]:
-        """A published port's connections come from the network's gateway, or without root from the container itself."""
+        """Return where connections to a published port seem to come from.
+
+        That is the network's gateway or, with a rootless engine, the container's own address.
+        """
         return of_networks(self.inspected(), "Gateway", "IPv6Gateway", *ADDRESSES)
 
-    def _ways(self) -> Iterator[dict[str, str]]:
-        """Yield the ways into the container's network (scripts/container.sh), the simplest first."""
+    def _ways_into_network(self) -> Iterator[dict[str, str]]:
+        """Yield the ways into the container's network, the simplest first, as variables of scripts/container.sh.
+
+        `nsenter` and `unshare` use the machine's own programs. `image` starts a helper container in that network, and
+        with `host` the helper borrows the machine's programs.
+        """
         if image := self.entry.get("tools_image"):
             yield {"way": "image", "image": image}
             return
@@ -226,7 +252,7 @@ class Container(HostedServer):
         image = self.inspected()["Image"]
         yield from ({"way": way, "image": image} for way in ("image", "host"))
 
-    def _from_here(self, address: str) -> str:
+    def _reachable_address(self, address: str) -> str:
         """Return the address at which this machine reaches a port that is published on `address`."""
         if self.host.destination and (address.startswith("127.") or address == "::1"):
             remedy = f"forward the port, and write {{{self.name}: ADDRESS:PORT}} in `containers`"

@@ -4,6 +4,10 @@ Without these lifelines, the run could not undo the partition, or the machine wo
 exception in the firewall rules, whose `near` port is on that machine and whose `far` port is at the other end. If ssh
 or a disk uses a tunnel or a relay, the connections that carry it are spared too. If they cannot be found, the partition
 is refused.
+
+Besides programs, the commands use functions from scripts/network.sh. `with_ancestors` adds the parents to some pids,
+`holders_of` prints the processes behind a tun device, and `block_devices` prints `TRANSPORT ADDRESS PORT` for each
+network block device.
 """
 
 from __future__ import annotations
@@ -46,6 +50,13 @@ class _Link(NamedTuple):
     """What `ip -d link` says about it, which includes its kind."""
 
 
+class _Route(NamedTuple):
+    """How packets leave for an address. Both fields are empty if there is no route."""
+
+    device: str
+    source: str
+
+
 def find(shell: Shell) -> Lifelines:
     """Return a machine's lifelines; PlatformError if they cannot be known."""
     return _Machine(shell).lifelines()
@@ -58,100 +69,120 @@ class _Machine:
         self._shell = shell
         if not shell.succeeds("has ip && has ss"):
             raise PlatformError(f"isolate needs ip and ss on {shell.host}: install iproute2")
-        self._sockets = {"tcp": sockets(self._ask("ss -Htanp")), "udp": sockets(self._ask("ss -Huanp"))}
-        self._links = {link.name: link for link in map(_link, self._ask("ip -d -o link show").splitlines())}
+        self._sockets = {"tcp": sockets(self._run("ss -Htanp")), "udp": sockets(self._run("ss -Huanp"))}
+        self._links = {link.name: link for link in map(_parse_link, self._run("ip -d -o link show").splitlines())}
 
     def lifelines(self) -> Lifelines:
         """Start from the ssh connection (`$connection` is SSH_CONNECTION), add the disks, and then their tunnels."""
-        if len(connection := self._ask('echo "$connection"').split()) != 4:
+        connection = self._run('echo "$connection"').split()
+        if len(connection) != 4:
             raise PlatformError(f"{self._shell.host} does not set SSH_CONNECTION, so a partition might cut ssh")
-        client, server = (End(_plain(address), int(port)) for address, port in (connection[:2], connection[2:]))
-        openings = {Opening("tcp", client.address, near=server.port)}
-        if self._route(client.address)[0] == "lo":
-            openings = self._relayed([each for each in self._sockets["tcp"] if each.local == client], "ssh")
-        openings |= {*self._disks()}
-        for device in {self._route(each.address)[0] for each in openings if each.address}:
-            openings |= self._tunnel(device)
-        routes = [self._route(each.address) for each in openings if each.address]
-        own_addresses = {server.address, *(source for _, source in routes), *self._used_by(openings)}
-        return Lifelines(sorted(openings), sorted(own_addresses - {""}), self._inner({device for device, _ in routes}))
+        client = End(_plain(connection[0]), int(connection[1]))
+        server = End(_plain(connection[2]), int(connection[3]))
 
-    def _ask(self, command: str) -> str:
+        openings = {Opening("tcp", client.address, near=server.port)}
+        is_relayed = self._route(client.address).device == "lo"  # ssh arrives through a program on the machine itself
+        if is_relayed:
+            relay_sockets = [each for each in self._sockets["tcp"] if each.local == client]
+            openings = self._relay_connections(relay_sockets, "ssh")
+        openings |= set(self._disk_openings())
+        for device in {self._route(each.address).device for each in openings if each.address}:
+            openings |= self._tunnel_openings(device)
+
+        routes = [self._route(each.address) for each in openings if each.address]
+        own_addresses = {server.address, *(route.source for route in routes), *self._local_addresses(openings)}
+        inner = self._inner_devices(outer={route.device for route in routes})
+        return Lifelines(sorted(openings), sorted(own_addresses - {""}), inner)
+
+    def _run(self, command: str) -> str:
         """Run a command on the machine, with the functions of scripts/network.sh."""
         return self._shell.run(f"{script('network')}\n{command} 2>/dev/null")
 
-    def _route(self, address: str) -> tuple[str, str]:
+    def _route(self, address: str) -> _Route:
         """Return the device and the source address of packets to an address."""
-        route = self._ask(f'{assigned(address=address)}{{ ip -o route get "$address" || :; }}')
-        device, source = (re.search(rf" {key} (\S+)", route) for key in ("dev", "src"))
-        return device[1] if device else "", source[1] if source else ""
+        route = self._run(f'{assigned(address=address)}{{ ip -o route get "$address" || :; }}')
+        device = re.search(r" dev (\S+)", route)
+        source = re.search(r" src (\S+)", route)
+        return _Route(device[1] if device else "", source[1] if source else "")
 
-    def _relayed(self, ends: list[Socket], what: str) -> set[Opening]:
+    def _relay_connections(self, ends: list[Socket], what: str) -> set[Opening]:
         """Return the connections of the program on this machine that has these sockets, and passes their data on."""
         pids = " ".join(str(pid) for each in ends for pid in each.pids)
-        return self._carrying(self._ask(f"with_ancestors {pids}"), what)
+        return self._connections_of(self._run(f"with_ancestors {pids}"), what)
 
-    def _tunnel(self, device: str) -> set[Opening]:
+    def _tunnel_openings(self, device: str) -> set[Opening]:
         """Return what carries a tunnel's packets. The rules still cut the other traffic inside it."""
         words = self._links[device].words if device in self._links else set()
         if words & OTHER_TUNNELS:
-            raise self._unknown(f"which packets carry the tunnel {device}")
+            raise self._cannot_tell(f"which packets carry the tunnel {device}")
         if words & OVER_UDP:  # the kernel's own sockets have no process
             ports = {each.local.port for each in self._sockets["udp"] if not each.pids}
-            sent_to = () if "wireguard" in words else ports  # the others send from any port
-            return {*(Opening("udp", near=port) for port in ports), *(Opening("udp", far=port) for port in sent_to)}
+            openings = {Opening("udp", near=port) for port in ports}
+            if "wireguard" not in words:  # VXLAN and Geneve send from any port, to the same port on the other side
+                openings |= {Opening("udp", far=port) for port in ports}
+            return openings
         if "tun" in words:
-            return self._carrying(self._ask(f'{assigned(device=device)}holders_of "$device"'), device)
+            return self._connections_of(self._run(f'{assigned(device=device)}holders_of "$device"'), device)
         return set()
 
-    def _carrying(self, pids: str, what: str) -> set[Opening]:
-        """Return the connections that these processes have with other machines, and their UDP ports."""
-        carriers = {*map(int, pids.split())}
-        of_carriers = {
-            protocol: [one for one in listed if one.pids & carriers] for protocol, listed in self._sockets.items()
-        }
+    def _connections_of(self, pids: str, what: str) -> set[Opening]:
+        """Return openings for these processes' UDP ports, and for their TCP connections with other machines.
+
+        `what` names the traffic that they carry, for the error if there are none.
+        """
+        carriers = {int(pid) for pid in pids.split()}
+        udp_sockets = [each for each in self._sockets["udp"] if each.pids & carriers]
+        tcp_sockets = [each for each in self._sockets["tcp"] if each.pids & carriers]
         listeners = [each.local for each in self._sockets["tcp"] if each.listens]
         openings = {
-            Opening("udp", near=each.local.port) for each in of_carriers["udp"] if not _is_loopback(each.local.address)
+            Opening("udp", near=each.local.port) for each in udp_sockets if not _is_loopback(each.local.address)
         }
-        for each in of_carriers["tcp"]:
-            if each.peer.address and self._route(each.peer.address)[0] != "lo":
-                accepted = any(one.takes(each.local) for one in listeners)
-                ports = {"near": each.local.port} if accepted else {"far": each.peer.port}
-                openings.add(Opening("tcp", each.peer.address, **ports))
+        for each in tcp_sockets:
+            if not each.peer.address or self._route(each.peer.address).device == "lo":
+                continue
+            # Only the listening side's port is fixed, and stays the same if the connection is made again.
+            is_incoming = any(listener.takes(each.local) for listener in listeners)
+            if is_incoming:
+                openings.add(Opening("tcp", each.peer.address, near=each.local.port))
+            else:
+                openings.add(Opening("tcp", each.peer.address, far=each.peer.port))
         if not openings:
-            raise self._unknown(f"which connections carry {what}, which passes through a program there")
+            raise self._cannot_tell(f"which connections carry {what}, which passes through a program there")
         return openings
 
-    def _disks(self) -> Iterator[Opening]:
+    def _disk_openings(self) -> Iterator[Opening]:
         """Yield the openings for the machine's network disks."""
         connected = [each.peer for each in self._sockets["tcp"] if each.peer.port in DISK_PORTS.values()]
-        for address, port in {*connected, *self._mounted(), *self._attached()}:
+        for address, port in {*connected, *self._mount_servers(), *self._block_device_servers()}:
             if not _is_loopback(address):
-                yield from (Opening(protocol, address, far=port) for protocol in (("tcp",) if port else ("tcp", "udp")))
-            elif pids := [pid for each in self._sockets["tcp"] if each.local.port == port for pid in each.pids]:
-                yield from self._carrying(" ".join(map(str, pids)), "a disk")  # stunnel, for one
+                protocols = ("tcp",) if port else ("tcp", "udp")  # port 0 stands for all ports of an old NFS
+                yield from (Opening(protocol, address, far=port) for protocol in protocols)
+                continue
+            # The disk's traffic passes through a local program, such as stunnel.
+            relay_pids = [pid for each in self._sockets["tcp"] if each.local.port == port for pid in each.pids]
+            if relay_pids:
+                yield from self._connections_of(" ".join(map(str, relay_pids)), "a disk")
 
-    def _mounted(self) -> Iterator[End]:
+    def _mount_servers(self) -> Iterator[End]:
         """Yield the servers of mounts. NFS before version 4 picks its ports freely, so it gets all."""
-        for line in self._ask("cat /proc/mounts").splitlines():
+        for line in self._run("cat /proc/mounts").splitlines():
             _, mount_point, file_system, written, *_ = line.split()
-            options = dict(each.partition("=")[::2] for each in written.split(","))
+            options = {name: value for name, _, value in (option.partition("=") for option in written.split(","))}
             if UNKNOWN_DISKS.fullmatch(file_system) or (file_system in DISK_PORTS and "addr" not in options):
-                raise self._unknown(f"which connections the {file_system} mount {mount_point} needs")
+                raise self._cannot_tell(f"which connections the {file_system} mount {mount_point} needs")
             if file_system in DISK_PORTS:
-                port = 0 if file_system == "nfs" else int(options.get("port", 0)) or DISK_PORTS[file_system]
+                port = 0 if file_system == "nfs" else (int(options.get("port", 0)) or DISK_PORTS[file_system])
                 yield End(_plain(options["addr"]), port)
 
-    def _attached(self) -> Iterator[End]:
+    def _block_device_servers(self) -> Iterator[End]:
         """Yield the servers of network block devices, such as iSCSI targets."""
-        for transport, *end in map(str.split, self._ask("block_devices").splitlines()):
+        for transport, *end in map(str.split, self._run("block_devices").splitlines()):
             if transport not in DISK_PORTS:
-                raise self._unknown(f"which connections the disk {transport} needs")
+                raise self._cannot_tell(f"which connections the disk {transport} needs")
             if len(end) == 2 and is_address(end[0]):
                 yield End(_plain(end[0]), int(end[1]))
 
-    def _used_by(self, openings: Iterable[Opening]) -> Iterator[str]:
+    def _local_addresses(self, openings: Iterable[Opening]) -> Iterator[str]:
         """Yield the local addresses of the openings' sockets. An unbound socket uses the first of each device."""
         for opening in openings:
             for each in self._sockets[opening.protocol]:
@@ -161,18 +192,22 @@ class _Machine:
 
     def _first_addresses(self) -> list[str]:
         """Return the first global address of each device and address family."""
-        lines = [line.split() for line in self._ask("ip -o address show scope global").splitlines()]
-        return [*{(words[1], words[2]): words[3].partition("/")[0] for words in reversed(lines)}.values()]
+        first = {}
+        for line in reversed(self._run("ip -o address show scope global").splitlines()):  # so the first line wins
+            _index, device, family, address_with_prefix, *_ = line.split()
+            first[device, family] = address_with_prefix.partition("/")[0]
+        return list(first.values())
 
-    def _inner(self, outer: set[str]) -> list[str]:
+    def _inner_devices(self, outer: set[str]) -> list[str]:
         """Return the bridges that do not lead out of the machine, and their ports. `outer` are devices that do."""
-        defaults = self._ask("{ ip route show default; ip -6 route show default || :; }")
+        defaults = self._run("{ ip route show default; ip -6 route show default || :; }")
         outer = outer | {*re.findall(r" dev (\S+)", defaults)}
+        # A bridge also leads out if it has a port that belongs to no container (veth) or guest (tun).
         outer |= {link.master for link in self._links.values() if not link.words & {"veth", "tun"}}
         bridges = [name for name, link in self._links.items() if "bridge" in link.words and name not in outer]
         return [*bridges, *(name for name, link in self._links.items() if link.master in bridges)]
 
-    def _unknown(self, what: str) -> PlatformError:
+    def _cannot_tell(self, what: str) -> PlatformError:
         return PlatformError(f"isolate could harm {self._shell.host}, because the suite cannot tell {what}")
 
 
@@ -185,11 +220,13 @@ def is_address(text: str) -> bool:
     return True
 
 
-def _link(line: str) -> _Link:
-    """Parse a line of `ip -d -o link show`."""
+def _parse_link(line: str) -> _Link:
+    """Parse a line of `ip -d -o link show`, which begins like `5: veth1@if4:`."""
     master = re.search(r" master (\S+)", line)
-    kinds = {part.split()[0] for part in line.split("\\")[1:] if part.split()}
-    return _Link(line.split()[1].rstrip(":").partition("@")[0], master[1] if master else "", kinds)
+    _, *details = line.split("\\")  # `-o` joins the lines with backslashes, and each detail begins with its kind
+    kinds = {detail.split()[0] for detail in details if detail.split()}
+    name = line.split()[1].rstrip(":").partition("@")[0]
+    return _Link(name, master[1] if master else "", kinds)
 
 
 def _plain(address: str) -> str:

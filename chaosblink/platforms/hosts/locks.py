@@ -15,12 +15,23 @@ from chaosblink.platforms.hosts.target import HostsTarget
 
 @contextmanager
 def of_servers(target: HostsTarget) -> Iterator[None]:
-    """Lock every server by its address and by what its host calls it; PlatformError if another command holds one."""
-    names = {key: each.name for each in target.instances() for key in target.server(each).identities()}
-    for each in (one for one in target.instances() if one.address):
-        names |= {authority(*address): each.name for address in entrances(each.address, each.port)}
+    """Lock every server while the block runs; PlatformError if another command holds one.
+
+    Two files may name one server differently. So each server has several locks: one for each of its addresses, and one
+    for each identity that its host knows, such as a container's id.
+    """
+    server_by_key = {}
+    for instance in target.instances():
+        for identity in target.server(instance).identities():
+            server_by_key[identity] = instance.name
+    for instance in target.instances():
+        if instance.address:
+            for host, port in entrances(instance.address, instance.port):
+                server_by_key[authority(host, port)] = instance.name
+    if sys.platform != "linux":  # only Linux has such locks, and faults need it too
+        server_by_key.clear()
     with ExitStack() as held:
-        for key, name in sorted(names.items()) if sys.platform == "linux" else ():  # faults need Linux
+        for key, name in sorted(server_by_key.items()):
             # An abstract socket has no file or owner, and its name is free as soon as its process ends.
             lock = held.enter_context(socket.socket(socket.AF_UNIX))
             try:

@@ -25,11 +25,14 @@ def shared(command: list[str], environment: dict[str, str]) -> Iterator[list[str
     """Yield an ssh command that uses the machine's one connection. If there is none yet, other threads wait."""
     key = tuple(command)
     with _first_logins[key]:
-        if not ((socket := _sockets.get(key)) and socket.exists()):
-            socket = _sockets[key] = _socket(command, environment)
+        socket = _sockets.get(key)
+        if not (socket and socket.exists()):
+            socket = _control_socket(command, environment)
+            _sockets[key] = socket
         options = ["-oControlMaster=auto", f"-oControlPath={socket}", f"-oControlPersist={LINGERS_S}"]
         sharing = [command[0], *options, *command[1:]] if socket else command
-        if socket and not socket.exists():
+        is_first_login = socket and not socket.exists()
+        if is_first_login:  # keep the lock while the caller logs in, which creates the socket
             yield sharing
             return
     yield sharing
@@ -38,23 +41,26 @@ def shared(command: list[str], environment: dict[str, str]) -> Iterator[list[str
 def end() -> None:
     """End each connection as soon as no shell of any process uses it."""
     for socket in {each for each in _sockets.values() if each and each.exists()}:
-        command = ["ssh", "-F", "none", "-O", "stop", "-S", str(socket), "unused"]
+        command = ["ssh", "-F", "none", "-O", "stop", "-S", str(socket), "unused"]  # ssh demands a destination
         with suppress(OSError, subprocess.TimeoutExpired):
             subprocess.run(command, capture_output=True, check=False, timeout=LINGERS_S)
 
 
-def _socket(command: list[str], environment: dict[str, str]) -> Path | None:
+def _control_socket(command: list[str], environment: dict[str, str]) -> Path | None:
     """Return the socket for these settings; None if the user shares connections already, or no folder is private."""
-    asked = [command[0], "-G", *command[1:]]
+    asked = [command[0], "-G", *command[1:]]  # prints the effective settings, without connecting
     settings = subprocess.run(asked, env=environment, stdin=subprocess.DEVNULL, capture_output=True, check=False).stdout
     if any(line.startswith(b"controlpath ") and line != b"controlpath none" for line in settings.splitlines()):
         return None
     folder = Path(f"/tmp/.chaosblink-ssh-{os.getuid()}")  # the path of a socket must be short
     try:
         folder.mkdir(mode=0o700, exist_ok=True)
-        status, network = folder.lstat(), os.fsencode(Path("/proc/self/ns/net").readlink())
+        status = folder.lstat()
+        network_namespace = os.fsencode(Path("/proc/self/ns/net").readlink())
     except OSError:
         return None
-    if (status.st_uid, status.st_mode) != (os.getuid(), stat.S_IFDIR | 0o700) or not os.access(folder, os.W_OK):
+    is_private = status.st_uid == os.getuid() and status.st_mode == stat.S_IFDIR | 0o700
+    if not is_private or not os.access(folder, os.W_OK):
         return None
-    return folder / hashlib.sha256(network + settings).hexdigest()[:16]
+    # In another network namespace, the same settings may lead to another machine.
+    return folder / hashlib.sha256(network_namespace + settings).hexdigest()[:16]

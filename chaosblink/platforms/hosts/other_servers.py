@@ -1,6 +1,7 @@
-"""Checks for the entries of a platform file's `servers`, such as proxies and applications, outside a cluster.
+"""Helpers for the further servers, such as proxies and applications, that the user lists under the key `servers`.
 
-The suite does not know their protocol, so the user's `ready` command tells whether one works.
+That key is in the platform file, the user's description of their servers. We do not know these servers' protocol, so
+the user's `ready` command tells whether one works. This module is for those outside a cluster.
 """
 
 from __future__ import annotations
@@ -23,9 +24,12 @@ def machine_of(server: HostedServer) -> str:
 
 
 def network(server: HostedServer, all_servers: list[HostedServer]) -> dict[str, str]:
-    """Return how a server is cut off: with its whole machine only if neither the run nor another server is there."""
+    """Return the shell variables with which a server is cut off; PlatformError if that is impossible.
+
+    `cuts` is "machine" if neither the run nor another server is on its machine. Otherwise only its processes are cut.
+    """
     variables = server.network()
-    if isinstance(server, Process):
+    if isinstance(server, Process):  # a container always has its own network
         machines = [machine_of(each) for each in all_servers]
         alone = variables["id"] != own_network_id() and machines.count(machine_of(server)) == 1
         variables["cuts"] = "machine" if alone else "processes"

@@ -28,11 +28,13 @@ class Process(HostedServer):
     """A server on this machine. `{name}` in its unit, pid files and commands stands for its name."""
 
     def functions(self) -> str:
+        """Return the shell code that finds, starts and stops the server, through systemd or through its pid files."""
         if "unit" in self.entry:
             of_supervisor = assigned(unit=self._unit) + script("unit")
         else:
             words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
             of_supervisor = assigned(pid_files="\n".join(self._pid_files), **words) + script("pid_file")
+        # On this machine, the user's commands run in the platform file's folder.
         directory = "." if self.host.destination else self.entry["directory"]
         return assigned(directory=directory) + script("timer") + script("process") + of_supervisor
 
@@ -46,6 +48,7 @@ class Process(HostedServer):
         return Lifetime(int(fields[0]), float(fields[1])) if fields else None
 
     def described(self) -> str:
+        """Return the server and its commands as one line, to which the user agrees before the first fault."""
         where = f"on {self.host}{', as root' if self.host.sudo else ''}"
         if "unit" in self.entry:
             return f"the unit {self._unit} {where}"
@@ -54,6 +57,7 @@ class Process(HostedServer):
         return f"the processes of {' and '.join(self._pid_files)} {where}{commands}"
 
     def identities(self) -> list[str]:
+        """Return names that identify the server whatever the platform file calls it, so that it can be locked."""
         machine = self.shell.run("identity").split()[0]
         if "unit" in self.entry:
             return [f"{machine} {self.shell.run('shown Id || :') or self._unit}"]  # a unit may have aliases
@@ -61,6 +65,7 @@ class Process(HostedServer):
         return [f"{machine} {file}" for file in files]
 
     def cannot(self, fault: str) -> str:
+        """Return why `kill`, `stop`, `pause` or `isolate` is impossible; empty if it is possible."""
         needs_root = fault == "isolate" or "unit" in self.entry
         if needs_root and self.shell.run("id -u") != "0":
             return f"{fault} needs root on {self.host}: add `sudo: true`"
@@ -69,7 +74,10 @@ class Process(HostedServer):
         return ""
 
     def why_down(self) -> str:
-        """Debian's `postgresql` is active without a process: it only groups the units of the servers."""
+        """Return a hint for a unit that has no main process; empty if it is simply stopped.
+
+        A unit such as Debian's `postgresql` is active without a process, because it only groups the servers' units.
+        """
         if "unit" not in self.entry:
             return ""
         if self.shell.run("shown LoadState") == "not-found":
@@ -80,9 +88,12 @@ class Process(HostedServer):
         return f"it is active but has no process of its own, so write {parts or 'the unit of the server'} in `unit`"
 
     def check_undo(self) -> None:
-        undo_needs.check(self.shell, {key: self._command(key) for key in ("start", "stop") if key in self.entry})
+        """Raise PlatformError if the timer that undoes a fault, or the user's commands, could not run on the host."""
+        commands: dict[str, str] = {key: self._command(key) for key in ("start", "stop") if key in self.entry}
+        undo_needs.check(self.shell, commands)
 
     def network(self) -> dict[str, str]:
+        """Return the machine's firewall program, and the id and addresses of its network namespace."""
         if not (tool := self.firewall_tool()):
             raise PlatformError(f"isolate needs nft or iptables on {self.host}")
         network, _name, *addresses = self.shell.run("identity").split()
@@ -100,17 +111,17 @@ class Process(HostedServer):
 
     @property
     def _unit(self) -> str:
-        return self._named(self.entry["unit"]).removesuffix(".service") + ".service"
+        return self._with_name(self.entry["unit"]).removesuffix(".service") + ".service"
 
     @property
     def _pid_files(self) -> list[str]:
         files = self.entry["pid_file"]
-        return [self._named(file) for file in ([files] if isinstance(files, str) else files)]
+        return [self._with_name(file) for file in ([files] if isinstance(files, str) else files)]
 
     def _command(self, key: str) -> str:
-        return shlex.join(self._named(word) for word in shlex.split(self.entry.get(key, "")))
+        return shlex.join(self._with_name(word) for word in shlex.split(self.entry.get(key, "")))
 
-    def _named(self, text: str) -> str:
+    def _with_name(self, text: str) -> str:
         return text.replace("{name}", self.short_name)
 
 
@@ -122,7 +133,8 @@ class Machine(Process):
         return Host.of(self.entry | {"ssh": self.name})
 
     def locate(self) -> Location:
-        _, *names = self.shell.run("identity").split()
+        """Return the address from the platform file, or else the one that ssh connects to."""
+        _network_id, *names = self.shell.run("identity").split()
         hostname = self.host.hostname()
         address, port = self.written_address(MACHINES) or (resolved(hostname), self.entry["port"])
         return Location(address, port, (self.short_name, hostname, *names))

@@ -4,7 +4,9 @@ This proves that a partition outside a cluster works. A route is a connection th
 `End` is an address with a port. `network` is a dictionary of shell variables from `HostedServer.network`, which say how
 the server's network is entered, and whether a partition `cuts` its whole machine or only its processes.
 
-Commands such as `knock` (try connections) and `connections` are shell functions in scripts/network.sh.
+The commands are shell functions in scripts/network.sh. `knock` tries connections and prints those that work, and
+`connections` prints the state, near end and far end of each socket. A server's `port` is the one at which this machine
+reaches it, which may be a published one, and its `own_port` is the one on which it listens.
 """
 
 from __future__ import annotations
@@ -36,16 +38,19 @@ def check_possible(server: HostedServer, network: dict[str, str]) -> None:
         where = server.entry.get("tools_image") or server.host
         raise PlatformError(f"isolate needs bash, python3 or nc in {where}, to prove that {server.name} is cut off")
     if network.get("cuts") == "machine":
-        lifelines.find(server.shell)
+        lifelines.find(server.shell)  # raises if our ssh login or a network disk could be cut too
     if network.get("cuts") != "processes":
         silenced_devices(server, network)
 
 
 def silenced_devices(server: HostedServer, network: dict[str, str]) -> list[str]:
     """Return the devices on which a partition can stop ARP; PlatformError if it must and cannot."""
-    if network["tool"] == "nft" and (devices := server.in_network(network, "! filters_frames || devices")):
-        return devices.split()
-    if server.in_network(network, "! speaks_vrrp || echo yes"):
+    if network["tool"] == "nft":
+        devices = server.in_network(network, "! filters_frames || devices")  # none if nft is too old for that
+        if devices:
+            return devices.split()
+    has_floating_address = server.in_network(network, "! speaks_vrrp || echo yes")
+    if has_floating_address:
         why = f"or {server.name} would claim its floating address while it is cut off"
         raise PlatformError(f"isolate needs nft 1.0.1 and Linux 5.16 on {server.host}, {why}")
     return []
@@ -79,19 +84,22 @@ class NetworkView:
     def connected_to(self) -> set[End]:
         """Return the far ends of the connections that were opened from its network; none while it is down."""
         with suppress(PlatformError):
-            rows = [line.split() for line in self.server.in_network(self.network, "connections").splitlines()]
-            served = {_end(near).port for state, near, _ in rows if state == LISTENS}
-            return {_end(far) for _, near, far in rows if _end(near).port not in served}
+            rows = self._socket_rows()
+            served = {_parse_end(near).port for state, near, _ in rows if state == LISTENS}
+            return {_parse_end(far) for _, near, far in rows if _parse_end(near).port not in served}
         return set()
 
     def listening(self) -> set[int]:
         """Return the ports on which its network accepts connections."""
-        rows = [line.split() for line in self.server.in_network(self.network, "connections").splitlines()]
-        return {_end(near).port for state, near, _ in rows if state == LISTENS}
+        return {_parse_end(near).port for state, near, _ in self._socket_rows() if state == LISTENS}
+
+    def _socket_rows(self) -> list[list[str]]:
+        return [line.split() for line in self.server.in_network(self.network, "connections").splitlines()]
 
     def reaches(self, ends: Collection[End]) -> set[End]:
         """Return the ends that accept a connection from it; PlatformError if none could be tried."""
         by_argument = {f"{each.address}/{each.port}": each for each in ends}
+        # Rules may match by control group. So the attempt must come from the server's group, and never from the run's.
         group = f"join_group {shlex.quote(self.group)} || exit" if self.group else "leave_the_run"
         reached = self.server.in_network(self.network, f"{group}\nknock {shlex.join(by_argument)}").split()
         if "done" not in reached:
@@ -100,7 +108,7 @@ class NetworkView:
 
 
 def view_of(instance: Instance, server: HostedServer, network: dict[str, str]) -> NetworkView:
-    """Return a server's view. The run knows no address of a container that is no store, so its engine is asked."""
+    """Return a server's view. If we do not know a container's addresses yet, as for a proxy, ask its engine."""
     if isinstance(server, Container) and not instance.known_as:
         instance = replace(instance, known_as=",".join(of_networks(server.inspected(), *ADDRESSES)))
     return NetworkView(instance, server, network)
@@ -119,8 +127,10 @@ class Route(NamedTuple):
 
 def routes(source: NetworkView, to: NetworkView, connected: set[End]) -> list[Route]:
     """Return the routes that a server uses to reach another, as its connections show, and those that it could use."""
-    used = sorted(end for end in connected if end.address in to.addresses - source.addresses)
-    ends = list(dict.fromkeys([*(_usual_ends(source, to) if to.instance.port else ()), *used]))[:MOST_ROUTES]
+    only_of_peer = to.addresses - source.addresses
+    used = sorted(end for end in connected if end.address in only_of_peer)
+    usual = list(_usual_ends(source, to)) if to.instance.port else []
+    ends = list(dict.fromkeys(usual + used))[:MOST_ROUTES]
     return [Route(source.instance.name, to.instance.name, end) for end in ends]
 
 
@@ -128,11 +138,16 @@ def published_routes(source: NetworkView, to: NetworkView, connected: set[End], 
     """Return the routes by which a server uses the published port of a container, as the run's clients do."""
     if not isinstance(to.server, Container):
         return []
-    is_unique = not any(to.instance.port in (each.port, each.own_port) for each in others)
-    ends = [end for end in connected if end.port == to.instance.port and end.address not in to.addresses]
-    ends = [
-        end for end in ends if (is_unique and _is_external_address(end.address)) or end.address == to.instance.address
-    ]
+    port = to.instance.port
+    is_only_user_of_port = not any(port in (each.port, each.own_port) for each in others)
+
+    def leads_to_container(end: End) -> bool:
+        if end.port != port or end.address in to.addresses:  # its own addresses are covered by `routes`
+            return False
+        # If no other server has this port, any address outside the source must be one of the publishing machine.
+        return (is_only_user_of_port and _is_external_address(end.address)) or end.address == to.instance.address
+
+    ends = [end for end in connected if leads_to_container(end)]
     if isinstance(source.server, Container):  # its loopback is its own
         ends = [end for end in ends if _is_external_address(end.address)]
     return [Route(source.instance.name, to.instance.name, end) for end in sorted(ends)]
@@ -150,7 +165,9 @@ def connections_between(
         addresses = {address for each in inspected for address in of_networks(each, *ADDRESSES)}
         connections = established(server.in_network(network, "cat /proc/net/tcp*"))
         return [(near, far) for near, far in connections if far.address in addresses]
-    return sorted(_connections_of(server) & {(far, near) for each in peers for near, far in _connections_of(each)})
+    of_server = _connections_of(server)
+    of_peers_reversed = {(far, near) for peer in peers for near, far in _connections_of(peer)}
+    return sorted(of_server & of_peers_reversed)
 
 
 def _connections_of(server: HostedServer) -> set[tuple[End, End]]:
@@ -160,14 +177,15 @@ def _connections_of(server: HostedServer) -> set[tuple[End, End]]:
 
 def established(table: str) -> list[tuple[End, End]]:
     """Return the near and the far end of each open connection in the text of /proc/net/tcp and tcp6."""
-    rows = (line.split() for line in table.splitlines())
-    return [(_end(row[1]), _end(row[2])) for row in rows if row[3:4] == [ESTABLISHED]]
+    rows = (line.split() for line in table.splitlines())  # number, near end, far end, state, ...
+    return [(_parse_end(row[1]), _parse_end(row[2])) for row in rows if row[3:4] == [ESTABLISHED]]
 
 
 def _usual_ends(source: NetworkView, to: NetworkView) -> Iterator[End]:
     """Yield where `source` would reach the server port of `to`, whether it is connected now or not."""
     if isinstance(to.server, Container):
-        if to.server.host.destination == source.server.host.destination:
+        is_on_same_machine = to.server.host.destination == source.server.host.destination
+        if is_on_same_machine:
             yield from (End(address, to.instance.own_port) for address in sorted(to.addresses))
     elif to.instance.address in to.addresses or (to.shares_network(source) and not to.server.host.destination):
         yield End(to.instance.address, to.instance.port)
@@ -181,7 +199,7 @@ def _is_external_address(text: str) -> bool:
     return lifelines.is_address(text) and not ipaddress.ip_address(text).is_loopback
 
 
-def _end(text: str) -> End:
+def _parse_end(text: str) -> End:
     """Parse an end in /proc/net/tcp, which writes an address as words of 32 bits with the lowest byte first."""
     digits, _, port = text.partition(":")
     words = [int(digits[at : at + 8], 16) for at in range(0, len(digits), 8)]

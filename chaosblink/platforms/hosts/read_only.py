@@ -1,4 +1,9 @@
-"""The servers of a platform file for a command that only reads: it takes no lock, keeps no state and needs no root."""
+"""Opens servers outside a cluster for a command that only reads: it takes no lock, keeps no state and needs no root.
+
+The servers come from the user's platform file, or were discovered by asking one server for its peers. `parts` has one
+entry for each kind of server. `_located` returns a server's name and address as the JSON of an `Instance`. A server
+that is down is no error here, because the command reports it as a finding.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +31,21 @@ class _ReadOnly(HostsTarget):
         if not isinstance(server, Machine):
             return super()._located(name)
         address, port = server.written_address(MACHINES) or (resolved(server.host.hostname()), server.entry["port"])
-        return asdict(
-            Instance(name, component, 0, address, port, str(server.host), server.short_name, server.entry["port"])
+        instance = Instance(
+            name,
+            component,
+            ordinal=0,
+            address=address,
+            port=port,
+            node=str(server.host),
+            known_as=server.short_name,
+            own_port=server.entry["port"],
         )
+        return asdict(instance)
 
 
 class _Discovered(_ReadOnly):
-    """Servers that have named each other. The user has not, so ssh never logs in to them."""
+    """Servers that their peers have named. We never log in to them, because the user has not allowed that."""
 
     def _located(self, name: str) -> dict[str, Any]:
         component, server = self.servers[name]
@@ -41,7 +54,11 @@ class _Discovered(_ReadOnly):
         with suppress(PlatformError):  # a dead member may have lost its name, and is then a finding
             address = resolved(host)
         node = address if isinstance(server, Machine) else str(server.host)
-        return asdict(Instance(name, component, 0, address, port, node, f"{server.name},{host}", port))
+        known_as = f"{server.name},{host}"
+        instance = Instance(
+            name, component, ordinal=0, address=address, port=port, node=node, known_as=known_as, own_port=port
+        )
+        return asdict(instance)
 
     def output_of(self, instance: Instance, words: list[str], within: float) -> str:  # noqa: ARG002
         raise PlatformError(f"only a platform file allows a command on {instance.name}")
@@ -49,11 +66,14 @@ class _Discovered(_ReadOnly):
 
 @contextmanager
 def opened(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarget]:
-    """Yield the target, whose secrets go into a private folder. Only a container engine is still called with sudo."""
-    plain = {component: part.written | {"sudo": False} for component, part in parts.items() if part.place != CONTAINERS}
+    """Yield the servers as a target, whose secrets go into the `private` folder. Discovered ones have no `file`."""
+    # Only a container engine may need root for reading.
+    without_sudo = {
+        component: part.written | {"sudo": False} for component, part in parts.items() if part.place != CONTAINERS
+    }
     try:
         target_class = _ReadOnly if file else _Discovered
-        target = target_class.of(file or private, Parts(parts.content | plain))
+        target = target_class.of(file or private, Parts(parts.content | without_sudo))
         target.keep_secrets_in(private)
         forget_network()
         yield target

@@ -3,6 +3,9 @@
 A cut is the set of rules for one victim: a whole network, one server's sockets, or single connections. `near` is the
 victim's side of a packet and `far` the other side. A `token` identifies one fault in the names of its table and chains.
 scripts/firewall.sh loads the rules with `cut_off`.
+
+The run's clients are the experiment's load and probes, which a partition may spare. The generators below yield one
+line of the rules at a time.
 """
 
 from __future__ import annotations
@@ -25,7 +28,8 @@ class Direction(NamedTuple):
     far: str
 
 
-INBOUND, OUTBOUND = Direction("input", "d", "s"), Direction("output", "s", "d")
+INBOUND = Direction("input", near="d", far="s")
+OUTBOUND = Direction("output", near="s", far="d")
 SSH = 22
 
 
@@ -71,7 +75,7 @@ MACHINE_HOOKS = {"input": "prerouting", "output": "postrouting"}
 class NetworkCut:
     """Cuts off a whole network: that of a container, or with an `ssh_port` that of a machine and its containers.
 
-    `clients` may still reach the server's `ports`.
+    The addresses in `clients` may still reach the server's `ports`.
     """
 
     token: str
@@ -84,10 +88,10 @@ class NetworkCut:
     inner: Sequence[str] = ()
     """The devices that do not lead out of the machine."""
     outer: Sequence[str] = ()
-    """The devices on which no address is announced except those of `announced`. This needs nft."""
+    """The devices on which ARP and its IPv6 equivalent stop, except for the addresses in `announced`. It needs nft."""
     announced: Sequence[str] = ()
     for_proxies: Sequence[Opening] = ()
-    """The ways in of the file's proxies and applications, which include their health checks."""
+    """The packets of the user's proxies and applications that still pass, including their health checks."""
     percent: int = 100
     """The share of the other packets that is dropped."""
     queue: str = ""
@@ -106,12 +110,12 @@ class NetworkCut:
         return MACHINE_HOOKS[direction.hook] if self.ssh_port else direction.hook
 
     def _openings(self) -> list[Opening]:
-        needed = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *DHCP] if self.ssh_port else []
-        return [
-            *needed,
-            *self.for_proxies,
-            *(Opening("tcp", client, near=port) for client in self.clients for port in self.ports),
-        ]
+        """Return all packets that pass: those that a machine needs, the proxies' and the clients'."""
+        for_machine = []
+        if self.ssh_port:
+            for_machine = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *DHCP]
+        for_clients = [Opening("tcp", client, near=port) for client in self.clients for port in self.ports]
+        return [*for_machine, *self.for_proxies, *for_clients]
 
     def _for_nft(self, direction: Direction) -> Iterator[str]:
         if self.ssh_port:
@@ -119,7 +123,8 @@ class NetworkCut:
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
             yield from ("ip frag-off & 0x1fff != 0 accept", "frag frag-off != 0 accept")
-        else:  # without root, a published port's connections arrive on the loopback interface too
+        else:
+            # Spare loopback by address and not by device: a rootless engine delivers published ports through `lo`.
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
         yield f"icmpv6 type {_set(ESSENTIAL_ICMP6)} accept"
         yield from (f"{each.for_nft(direction)} accept" for each in self._openings())
@@ -127,7 +132,7 @@ class NetworkCut:
         yield _drop_or_queue(self.queue)
 
     def _against_announcements(self) -> Iterator[str]:
-        """Keep it from claiming a floating address, which keepalived does as soon as it hears no other machine."""
+        """Yield the table that keeps the victim from claiming a floating address, as keepalived would."""
         if not self.outer or OUTBOUND not in self.directions:
             return
         yield f"table netdev chaosblink_{self.token} {{"
@@ -157,7 +162,7 @@ class NetworkCut:
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
         if self.percent < 100 and direction is OUTBOUND:
-            yield "-p udp"  # as in _let_rest_pass
+            yield "-p udp"  # the sender of a dropped datagram would get EPERM, which no lossy link causes
         if version == 4:
             yield from ("-p icmp --icmp-type fragmentation-needed", "--fragment")
         else:
@@ -250,8 +255,9 @@ class ProcessCut:
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         listeners = sorted({each.local for each in self.server.sockets if each.listens})
+        # The local ends of the connections that the server has opened itself.
         outgoing = {each.local for each in self.server.sockets if not any(one.takes(each.local) for one in listeners)}
-        mark = f"0x{self.token}"
+        mark = f"0x{self.token}"  # `_spared` sets it on the connections that may go on
         chains = {
             "input": [*self._spared(listeners, INBOUND), f"ct mark {mark} accept"],
             "output": [*self._spared(listeners, OUTBOUND), f"ct mark {mark} accept"],
@@ -259,10 +265,9 @@ class ProcessCut:
         for direction in self.directions:
             ends = [end.matched(direction.near) for end in (*listeners, *sorted(outgoing))]
             ends += [each.local.matched(direction.near, "udp") for each in self.datagrams if each.local != each.peer]
+            ends.append(self.server.matched())  # the sockets that it opens from now on
             chains[direction.hook] += _let_rest_pass(self.percent, direction)
-            chains[direction.hook] += [
-                f"{each} {_drop_or_queue(self.queue)}" for each in (*ends, self.server.matched())
-            ]
+            chains[direction.hook] += [f"{each} {_drop_or_queue(self.queue)}" for each in ends]
         return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
 
     def _spared(self, listeners: list[End], direction: Direction) -> Iterator[str]:
@@ -271,8 +276,9 @@ class ProcessCut:
             for client in self.clients:
                 yield f"{_family(client)} {direction.far}addr {client} {listener.matched(direction.near)} accept"
             for group in (self.server, *self.friends):
-                if direction is OUTBOUND:
+                if direction is OUTBOUND:  # a new connection from the group gets the mark
                     yield f"{listener.matched('d')} {group.matched()} ct mark set 0x{self.token}"
+                # Connections that are older than the group are known by their source ports.
                 if ports := {each.local.port for each in group.sockets if listener.takes(each.peer)}:
                     yield f"{listener.matched('d')} tcp sport {_set(ports)} accept"
                     yield f"{listener.matched('s')} tcp dport {_set(ports)} accept"
@@ -331,7 +337,7 @@ def on_bridge(direction: Direction, address: str, spared: str = "", percent: int
 
 def untracked(token: str, mark: int) -> str:
     """Return the table that keeps outgoing packets with this mark from connection tracking, and so from NAT."""
-    return _table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)
+    return _table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)  # just before the cuts
 
 
 def _device(direction: Direction) -> str:
@@ -352,7 +358,10 @@ def _let_rest_pass(percent: int, direction: Direction) -> list[str]:
 
 
 def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
-    """Return an nft table with one chain of rules for each hook."""
+    """Return an nft table with one chain of rules for each hook.
+
+    A lower `priority` runs earlier: connection tracking has -200, and NAT has -100 inbound and 100 outbound.
+    """
     lines = [f"table inet {'_'.join(filter(None, ('chaosblink', token)))} {{"]
     for hook, rules in chains.items():
         order = -priority if hook == "postrouting" else priority  # outside NAT, so that ports are the published ones

@@ -41,7 +41,9 @@ def split_address(written: str) -> tuple[str, int]:
 def resolved(host: str) -> str:
     """Return a host's address, IPv4 if it has one, so that no measurement waits for a name server."""
     try:
-        return str(min(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))[4][0])
+        answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        *_, socket_address = min(answers)  # each begins with its family, and IPv4's is the lower number
+        return str(socket_address[0])
     except (OSError, UnicodeError) as error:
         raise PlatformError(f"{host} has no address here ({error}); write ADDRESS:PORT in the platform file") from None
 
@@ -51,7 +53,8 @@ class HostedServer:
 
     def __init__(self, name: str, entry: dict[str, Any]) -> None:
         """`entry` is its entry of the platform file, with `port`, `directory` and absolute paths filled in."""
-        self.name, self.entry = name, entry
+        self.name = name
+        self.entry = entry
         self._shell: Shell | None = None
 
     @property
@@ -73,7 +76,7 @@ class HostedServer:
         raise NotImplementedError
 
     def lifetime(self) -> Lifetime | None:
-        """Return the current life with the pid on its own host; None while it is down."""
+        """Return the pid (on its own host) and start time of its main process; None while it is down."""
         raise NotImplementedError
 
     def described(self) -> str:
@@ -81,7 +84,7 @@ class HostedServer:
         raise NotImplementedError
 
     def identities(self) -> list[str]:
-        """Return what its host calls it, whichever names and addresses a platform file uses."""
+        """Return names that identify it whatever a platform file calls it, such as a container's id."""
         return []
 
     def cannot(self, fault: str) -> str:
@@ -113,12 +116,12 @@ class HostedServer:
     def connect(self) -> Shell:
         """Return a new shell on the host that knows the server's functions."""
         shell = Shell(self.host)
-        shell.run(f"connection=${{1-}}\n{self.functions()}")
+        shell.run(f"connection=${{1-}}\n{self.functions()}")  # over ssh, the shell's $1 is SSH_CONNECTION
         return shell
 
     @property
     def shell(self) -> Shell:
-        """The shell for questions, which keeps no variables; it connects again after a lost connection."""
+        """A shared shell for single commands. It keeps no variables, and connects again after a lost connection."""
         if self._shell is None:
             self._shell = SharedShell(self.host, self.functions())
         return self._shell
@@ -128,7 +131,7 @@ class HostedServer:
         return self.shell.run(f"inside {shlex.join(words)}", within)
 
     def log_end(self) -> int:
-        """Return the size of the entry's log file or, without one, the time on the server's host."""
+        """Return the log's current end, for `log`: the size of its file or, without one, the time on the host."""
         if self._log_file:
             return int(self.output_of(["sh", "-c", _LOG_SIZE, "sh", self._log_file]).rpartition("\n")[2])
         return int(self.shell.run("date +%s"))
@@ -137,12 +140,13 @@ class HostedServer:
         """Return the first READ bytes that the server has logged after that result of `log_end`."""
         reader = f"output_since {after}"
         if self._log_file:
-            start = after if self.log_end() >= after else 0  # it was rotated
+            start = after if self.log_end() >= after else 0  # a file that has shrunk was rotated
             reader = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
         return self.shell.run(f"{reader} 2>&1 | head -c {READ}")
 
     @cached_property
     def _log_file(self) -> str:
+        """The path of the server's log; empty if systemd or a container engine keeps it, or none is found."""
         if isinstance(named := self.entry.get(LOG), str):
             return named.replace("{name}", self.short_name)
         return self.shell.run("usual_log") if "pid_file" in self.entry else ""

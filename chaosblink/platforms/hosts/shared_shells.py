@@ -8,21 +8,25 @@ from contextlib import contextmanager
 
 from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell
 
-OVER_SSH, HERE = 3, 8
-"""The most shells that one process keeps on a host. A run has two such processes, and each fault a shell of its own."""
+OVER_SSH = 3
+"""The most shells that one process keeps on another machine. A run has two such processes, and each fault adds one."""
+HERE = 8
+"""The most shells that one process keeps on this machine."""
 
 
 class _Pool:
     """The shells on one host."""
 
     def __init__(self, host: Host) -> None:
-        self._host, self._places = host, threading.Semaphore(OVER_SSH if host.destination else HERE)
+        self._host = host
+        self._free_slots = threading.Semaphore(OVER_SSH if host.destination else HERE)
         self._idle: list[Shell] = []
 
     @contextmanager
     def borrowed(self) -> Iterator[Shell]:
-        with self._places:
-            while (shell := self._taken()) and not shell.is_open:
+        """Yield an idle shell or a new one, and wait first if all are in use. Shells that have died are discarded."""
+        with self._free_slots:
+            while (shell := self._take_idle()) and not shell.is_open:
                 shell.close()
             if shell is None:
                 shell = Shell(self._host)
@@ -32,10 +36,10 @@ class _Pool:
                 self._idle.append(shell)
 
     def close(self) -> None:
-        while shell := self._taken():
+        while shell := self._take_idle():
             shell.close()
 
-    def _taken(self) -> Shell | None:
+    def _take_idle(self) -> Shell | None:
         try:
             return self._idle.pop()
         except IndexError:
@@ -49,7 +53,10 @@ class SharedShell(Shell):
     """Runs each command with a server's functions in any idle shell of its host. No variable outlasts the command."""
 
     def __init__(self, host: Host, functions: str) -> None:
-        self.host, self._functions, self._pool = host, functions, _pools.setdefault(host, _Pool(host))
+        """Start no process, unlike the base class. `functions` is shell code that precedes each command."""
+        self.host = host
+        self._functions = functions
+        self._pool = _pools.setdefault(host, _Pool(host))
 
     @property
     def is_open(self) -> bool:
@@ -57,6 +64,7 @@ class SharedShell(Shell):
 
     def run(self, command: str, within: float = ANSWER_S) -> str:
         with self._pool.borrowed() as shell:
+            # The subshell keeps the variables to itself. Over ssh, $1 is SSH_CONNECTION.
             return shell.run(f"(connection=${{1-}}\n{self._functions}\n{command}\n)", within)
 
     def enter(self, prefix: str) -> None:

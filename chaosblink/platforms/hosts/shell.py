@@ -1,6 +1,8 @@
 """The one way to run a command on any host: a POSIX shell that reads from a pipe, here or behind the user's `ssh`.
 
 Commands travel on the shell's input, so they appear in no process list, and the time of one is known to a round trip.
+After each command the shell prints a random marker and the exit status, which end its output. `CALLERS` is the user's
+own environment.
 """
 
 from __future__ import annotations
@@ -52,8 +54,12 @@ class Host:
     @classmethod
     def of(cls, entry: dict[str, Any]) -> Host:
         """Return the host that an entry of a platform file names with `ssh`; without one, this machine."""
-        login = entry.get("ssh", ""), entry.get("ssh_config", ""), entry.get("sudo", False)
-        return cls(*login, entry.get("engine_socket", ""))
+        return cls(
+            destination=entry.get("ssh", ""),
+            ssh_config=entry.get("ssh_config", ""),
+            sudo=entry.get("sudo", False),
+            engine_socket=entry.get("engine_socket", ""),
+        )
 
     def __str__(self) -> str:
         return self.destination or "this machine"
@@ -94,12 +100,16 @@ class Shell:
 
     def __init__(self, host: Host) -> None:
         """Connect; PlatformError with the words of ssh or sudo if that fails."""
-        self.host, self._turn, self._end = host, threading.Lock(), f"end-{secrets.token_hex(8)}"
+        self.host = host
+        self._lock = threading.Lock()
+        self._end = f"end-{secrets.token_hex(8)}"
+        """The marker that follows each command's output."""
         environment = {name: value for name, value in CALLERS.items() if not name.startswith("CHAOSBLINK_")}
         environment["PATH"] = os.environ.get("PATH", os.defpath)
         command = host.command()
+        login = logins.shared(command, environment) if host.destination else nullcontext(command)
         try:
-            with logins.shared(command, environment) if host.destination else nullcontext(command) as words:
+            with login as words:  # adds the options that share one ssh connection
                 self._process = subprocess.Popen(
                     words,
                     bufsize=0,
@@ -137,6 +147,7 @@ class Shell:
 
     def enter(self, prefix: str) -> None:
         """Continue in the shell that `PREFIX sh` starts, such as one in a container; PlatformError if there is none."""
+        # The inner shell prints the marker once it runs. If it cannot start, `exit` ends the outer one too.
         greeting = shlex.quote(f"printf '\\n%s 0\\n' {self._end}; exec sh")
         self._exchange(f"{prefix} sh -c {greeting}; exit\n", ANSWER_S)
         self._prepare()
@@ -161,10 +172,10 @@ class Shell:
 
     def _exchange(self, text: str, within: float) -> str:
         """Send text, and return the output up to the end marker; Failed if the status after that is not 0."""
-        with self._turn:
+        with self._lock:
             try:
                 self._send(text.encode())
-                output, status = self._answer(within)
+                output, status = self._read_answer(within)
             except BaseException:  # the next command would get this one's answer
                 self.close()
                 raise
@@ -178,30 +189,36 @@ class Shell:
             while data:
                 data = data[self._process.stdin.write(data) :]
 
-    def _answer(self, within: float) -> tuple[str, int]:
+    def _read_answer(self, within: float) -> tuple[str, int]:
         assert self._process.stdout
-        received, deadline, end = b"", time.monotonic() + within, f"\n{self._end} ".encode()
+        received = b""
+        deadline = time.monotonic() + within
+        end = f"\n{self._end} ".encode()
         while end not in received or not received.endswith(b"\n"):
-            if not select.select([self._process.stdout], [], [], max(0.0, deadline - time.monotonic()))[0]:
+            left_s = max(0.0, deadline - time.monotonic())
+            readable, _, _ = select.select([self._process.stdout], [], [], left_s)
+            if not readable:
                 raise PlatformError(f"{self.host} has not answered for {within:g} s")
             if not (more := self._process.stdout.read(2**16)):
-                raise PlatformError(self._lost(received.decode(errors="replace")))
+                raise PlatformError(self._why_lost(received.decode(errors="replace")))
             received += more
         output, _, status = received.rpartition(end)
         return output.decode(errors="replace").strip(), int(status.split()[0])
 
-    def _lost(self, output: str) -> str:
+    def _why_lost(self, output: str) -> str:
         """Return the message for a lost connection, with the likely remedy."""
         message = f"{self.host}: {last_words(output) or 'the connection was lost'}"
         if "sudo" in output:
             return f"{message}; `sudo -n sh` must work there without a password"
         if "Connection refused" in output:
             return f"{message}; is sshd running there? A firewall such as `ufw limit` also refuses for a while"
-        if self._process.wait() == 255 and self.host.destination:
+        if self._process.wait() == 255 and self.host.destination:  # the exit code of ssh's own errors
             return f"{message}; `ssh {self.host.destination}` must work without a question, with a key or an agent"
         return message
 
 
 def last_words(output: str) -> str:
     """Return the end of a command's output on one line, without secrets."""
-    return " ".join(" ".join(redacted(output).strip().splitlines()[-3:]).split())[-300:]
+    last_lines = redacted(output).strip().splitlines()[-3:]
+    words = " ".join(last_lines).split()
+    return " ".join(words)[-300:]

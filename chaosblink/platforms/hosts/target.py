@@ -2,7 +2,9 @@
 
 A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
 `Part`, and each of its servers is a `HostedServer`. Looking at them takes ssh logins, so the results are cached in JSON
-files that all processes of a run share.
+files that all processes of a run share. An `Instance` is a server's name and address.
+
+"Other" servers are those under the file's key `servers`, such as proxies, whose product we do not know.
 """
 
 from __future__ import annotations
@@ -83,22 +85,28 @@ class HostsTarget(FileTarget):
 
     def __init__(self, name: str, state: Path, options: str, content: dict[str, Any], entries: dict[str, Any]) -> None:
         """`content` is the platform file, and `entries` are its servers' entries as `HostedServer` takes them."""
-        self.name, self.state, self.options, self.settings = name, state, options, without_header_values(content)
-        self.parts, self._entries = Parts(content), entries
-        self._shared, self._private = state / "run", state / "accounts"
+        self.name = name
+        self.state = state
+        self.options = options
+        self.settings = without_header_values(content)
+        self.parts = Parts(content)
+        self._entries = entries
+        self._shared = state / "run"
+        self._private = state / "accounts"
         self._directory = next((entry.get("directory", "") for entry in entries.values()), "")
         self._in_use = self._holds = False
-        self._known: dict[str, Any] = {}
+        self._cache: dict[str, Any] = {}
 
     @classmethod
     def of(cls, file: Path, parts: Parts) -> HostsTarget:
         """Return the platform of a file. Its state belongs to the file's path, so that it outlasts changes."""
-        path, entries = file.resolve(), {}
+        path = file.resolve()
+        entries = {}
         for component, part in parts.items():
             entry = part.written | {"port": part.port, "directory": str(path.parent)}
             if "ssh_config" in entry:
                 entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
-            entries[component] = entry | engine.find(entry) if part.place == CONTAINERS else entry
+            entries[component] = (entry | engine.find(entry)) if part.place == CONTAINERS else entry
         return cls(file.stem, state_of(file), shlex.join(["--platform", str(file)]), parts.content, entries)
 
     @classmethod
@@ -184,20 +192,20 @@ class HostsTarget(FileTarget):
         return self.servers[instance.name].server
 
     def instances(self, component: str | None = None) -> list[Instance]:
-        located = self._cached("instances", lambda: self._of_each(self._located))
+        located = self._cached("instances", lambda: self._ask_each_server(self._located))
         return [Instance(**each) for each in located.values() if component in (None, each["component"])]
 
     def check_found(self, for_faults: bool = True) -> None:
         """Raise PlatformError unless every server runs, and the file's ways to find it and to start it work."""
-        lives = self._of_each(lambda name: self.servers[name].server.lifetime())
-        if down := [
-            self.servers[name].server.described().partition(";")[0] for name, life in lives.items() if not life
-        ]:
-            hints = (self.servers[name].server.why_down() for name, life in lives.items() if not life)
+        lives = self._ask_each_server(lambda name: self.servers[name].server.lifetime())
+        stopped = [self.servers[name].server for name, life in lives.items() if not life]
+        if stopped:
+            down = [server.described().partition(";")[0] for server in stopped]  # without their commands
+            hints = (server.why_down() for server in stopped)
             remedy = next(filter(None, hints), "start each, or correct the platform file")
             raise PlatformError(f"not running: {'; '.join(down)}; {remedy}")
         if for_faults:
-            self._of_each(lambda name: self.servers[name].server.check_undo())
+            self._ask_each_server(lambda name: self.servers[name].server.check_undo())
 
     def relocate(self, name: str) -> None:
         """Look again where an instance is, because a container may get another address when it starts."""
@@ -208,7 +216,7 @@ class HostsTarget(FileTarget):
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         life = self.server(instance).lifetime()
-        return life and replace(life, pid=0)
+        return life and replace(life, pid=0)  # the pid may belong to another machine
 
     def services(self) -> Services:
         return self.use_services(self._cached("services", self._services))
@@ -297,10 +305,12 @@ class HostsTarget(FileTarget):
         """Return a server's `Instance` as JSON."""
         component, server = self.servers[name]
         address, port, known_as = Location("", 0) if is_other(component) else server.locate()
-        if not isinstance(server, Container) and len(floating := self.parts[component].entrances) == 1:
-            known_as = tuple(each for each in known_as if each != floating[0][0])  # it moves to the next leader
+        if not isinstance(server, Container) and len(service_addresses := self.parts[component].entrances) == 1:
+            [(floating, _)] = service_addresses  # it moves to the next leader, so it does not identify this server
+            known_as = tuple(each for each in known_as if each != floating)
         node = name if isinstance(server, Container) else str(server.host)
-        return asdict(Instance(name, component, 0, address, port, node, ",".join(known_as), server.entry["port"]))
+        instance = Instance(name, component, ordinal=0, address=address, port=port, node=node)
+        return asdict(replace(instance, known_as=",".join(known_as), own_port=server.entry["port"]))
 
     def _services(self) -> dict[str, Any]:
         return self.look_up_services(self._service_of)
@@ -309,11 +319,11 @@ class HostsTarget(FileTarget):
         first = next(server for component, server in self.servers.values() if component == part.kind)
         service = accounts.service_of(part, first, self._private)
         if part.place != ENDPOINT and part.entry.checks_names(service):
-            service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._names_of(part))))
+            service.settings[CERTIFIED_NAMES] = ",".join(dict.fromkeys(filter(None, self._certified_names(part))))
         return service
 
-    def _names_of(self, store: Part) -> Iterator[str]:
-        """Yield the names of a store's service and servers, but no address that only a name server vouches for."""
+    def _certified_names(self, store: Part) -> Iterator[str]:
+        """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
         yield from (host for host, _ in store.entrances)
         for one in self.instances():
             if not is_other(one.component) and components.store_for(one.component) == store.kind:
@@ -329,7 +339,7 @@ class HostsTarget(FileTarget):
 
     def _refusal(self, fault: str) -> str:
         """Return why one of the products' servers does not allow a basic fault; empty if all do."""
-        reasons = self._of_each(lambda name: self.servers[name].server.cannot(fault), self._product_servers)
+        reasons = self._ask_each_server(lambda name: self.servers[name].server.cannot(fault), self._product_servers)
         if why := next(filter(None, reasons.values()), ""):
             return why
         try:
@@ -340,8 +350,8 @@ class HostsTarget(FileTarget):
         return ""
 
     def _networks(self) -> dict[str, dict[str, str]]:
-        """Cut off a whole machine only if neither this run nor another server of the same kind is on it."""
-        networks = self._of_each(lambda name: self.servers[name].server.network(), self._product_servers)
+        """Return how each product's server is cut off. Its whole machine is, unless a peer or this run is on it."""
+        networks = self._ask_each_server(lambda name: self.servers[name].server.network(), self._product_servers)
         sharing = Counter((self.servers[name].component, network.get("id")) for name, network in networks.items())
         for name, (component, server) in self.servers.items():
             if name in networks and isinstance(server, Process):
@@ -349,7 +359,7 @@ class HostsTarget(FileTarget):
                 networks[name]["cuts"] = "machine" if alone else "processes"
                 if not alone:
                     server.check_process_cut(networks[name]["tool"])
-        self._of_each(
+        self._ask_each_server(
             lambda name: reach.check_possible(self.servers[name].server, networks[name]), self._product_servers
         )
         return networks
@@ -359,7 +369,7 @@ class HostsTarget(FileTarget):
         """The servers that are not in the file's `servers`. Only they decide which faults the platform allows."""
         return [name for name, (component, _) in self.servers.items() if not is_other(component)]
 
-    def _of_each(self, ask: Callable[[str], T], only: list[str] | None = None) -> dict[str, T]:
+    def _ask_each_server(self, ask: Callable[[str], T], only: list[str] | None = None) -> dict[str, T]:
         """Call `ask` with the name of each server, or of `only` these, at the same time."""
         names = list(self.servers) if only is None else only
         with ThreadPoolExecutor() as pool:
@@ -368,15 +378,16 @@ class HostsTarget(FileTarget):
     def _cached(self, key: str, find: Callable[[], T]) -> T:
         """Return a value that any process of the run has stored, or else find and store it."""
         if (known := self._from_cache(key)) is None:
-            self._to_cache(key, known := find())
+            known = find()
+            self._to_cache(key, known)
         return known
 
     def _from_cache(self, key: str) -> Any:
         file = self._shared / f"known-{key}.json"
-        return json.loads(file.read_text(encoding="utf-8")) if self._in_use and file.exists() else self._known.get(key)
+        return json.loads(file.read_text(encoding="utf-8")) if self._in_use and file.exists() else self._cache.get(key)
 
     def _to_cache(self, key: str, value: Any) -> None:
-        self._known[key] = value
+        self._cache[key] = value
         if self._in_use:
             draft = self._shared / f"draft-{os.getpid()}-{id(value)}"
             write_private(draft, json.dumps(value).encode())

@@ -16,15 +16,16 @@ from chaosblink.platforms.hosts.shell import Shell, assigned
 OF_THE_TIMER = ("setsid", "sleep", "awk")
 """The programs that the timer's script needs."""
 WRAPPERS = {"env": "uC", "nohup": "", "setsid": "", "nice": "n", "sudo": "ugD", "runuser": "ugG"}
-"""Programs that run the rest of their words, with their options that take a value."""
+"""Programs that run the rest of their words, each with the letters of its options that take a value."""
 OWN_SEARCH = re.compile(r"PATH=.*|-[a-zA-Z]*[ilscCDS][a-zA-Z]*|--(login|command|chdir|shell)\b.*")
-"""After these words, a wrapper looks for the program in a way that cannot be foreseen."""
+"""After a word such as `PATH=...`, `-i` or `--login`, we cannot foresee where a wrapper looks for the program."""
 
 
 def check(shell: Shell, commands: dict[str, str]) -> None:
     """Raise PlatformError unless the timer would work, and these commands, by their key in the file, would be found."""
-    for program in shell.run(f"for each in {' '.join(OF_THE_TIMER)}; do has $each || echo $each; done").split():
-        raise PlatformError(f"{shell.host} has no {program}, which the timer that undoes a fault needs; install it")
+    missing = shell.run(f"for each in {' '.join(OF_THE_TIMER)}; do has $each || echo $each; done").split()
+    if missing:
+        raise PlatformError(f"{shell.host} has no {missing[0]}, which the timer that undoes a fault needs; install it")
     if not shell.succeeds("[ -w /tmp ]"):
         raise PlatformError(f"/tmp on {shell.host} is read-only, so no timer could undo a fault there")
     if shell.host.destination and shell.succeeds("ends_with_the_login"):
@@ -38,21 +39,33 @@ def check(shell: Shell, commands: dict[str, str]) -> None:
 
 
 def programs(words: list[str]) -> Iterator[str]:
-    """Yield a command's program and, if that is a wrapper such as `sudo`, the program that it certainly runs."""
+    """Yield a command's program and, if that is a wrapper such as `sudo`, the program that it certainly runs.
+
+    For `sudo -u db nice pg_ctl start`, these are `sudo`, `nice` and `pg_ctl`. If in doubt, it stops.
+    """
     rest = iter(words)
-    wrapper, takes_values = None, ""
+    is_after_wrapper = False
+    letters_with_value = ""
     for word in rest:
-        if wrapper and OWN_SEARCH.fullmatch(word):
+        if is_after_wrapper:
+            if OWN_SEARCH.fullmatch(word):
+                return
+            if word.startswith("--"):
+                if word != "--" and "=" not in word:
+                    return  # the next word may be this option's value
+                continue
+            if word.startswith("-"):
+                # Its last letter, and no earlier one, takes a value, as in `-nu`. That value is the next word.
+                if re.fullmatch(rf"-[^{letters_with_value}-]*[{letters_with_value}-]", word):
+                    next(rest, None)
+                continue
+            if "=" in word:  # it sets a variable
+                continue
+        yield word
+        program = word.rpartition("/")[2]
+        if program not in WRAPPERS:
             return
-        if wrapper and word.startswith("-"):
-            if not word.startswith("--") and re.fullmatch(rf"-[^{takes_values}-]*[{takes_values}-]", word):
-                next(rest, None)
-            elif word.startswith("--") and len(word) > 2 and "=" not in word:
-                return  # the next word may be its value
-        elif not (wrapper and "=" in word):
-            yield word
-            if (wrapper := word.rpartition("/")[2]) not in WRAPPERS:
-                return
-            takes_values = WRAPPERS[wrapper]
-            if wrapper == "runuser" and "-u" not in words:  # then it takes a user, as su does
-                return
+        if program == "runuser" and "-u" not in words:  # then the next word is a user, as for su
+            return
+        is_after_wrapper = True
+        letters_with_value = WRAPPERS[program]

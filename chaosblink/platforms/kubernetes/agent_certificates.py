@@ -1,7 +1,7 @@
 """Issues one certificate for a cluster's agents and one for its runs; neither can be used for the other purpose.
 
 An agent is our privileged pod on each node, which injects faults when a run asks for them over HTTPS. Both sides
-present a certificate.
+present a certificate. `chaosblink allow`, which installs the agents, stores both certificates as Secrets.
 """
 
 from __future__ import annotations
@@ -21,20 +21,23 @@ from chaosblink.system.certificates import authority, issue_files
 LIFETIME = datetime.timedelta(days=90)
 """`chaosblink allow` renews the certificates; without that, chaos is no longer allowed after 90 days."""
 Files = dict[str, bytes]
+"""PEM files by name."""
 
 
 def issue() -> tuple[Files, Files]:
-    """Return `ca.crt`, `tls.crt`, `tls.key` of the agents and of the runs; the CA's key is not kept."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    ca = authority("BlinkChaos agents", key, LIFETIME)
-    return (
-        issue_files(ca, key, LIFETIME, [SERVER_NAME], purpose=ExtendedKeyUsageOID.SERVER_AUTH),
-        issue_files(ca, key, LIFETIME, ["chaosblink-run"], purpose=ExtendedKeyUsageOID.CLIENT_AUTH),
-    )
+    """Return `ca.crt`, `tls.crt` and `tls.key`, first for the agents and then for the runs.
+
+    The CA's key is discarded, so no further certificate can be issued that the agents would accept.
+    """
+    ca_key = ec.generate_private_key(ec.SECP256R1())
+    ca = authority("BlinkChaos agents", ca_key, LIFETIME)
+    for_agents = issue_files(ca, ca_key, LIFETIME, [SERVER_NAME], purpose=ExtendedKeyUsageOID.SERVER_AUTH)
+    for_runs = issue_files(ca, ca_key, LIFETIME, ["chaosblink-run"], purpose=ExtendedKeyUsageOID.CLIENT_AUTH)
+    return for_agents, for_runs
 
 
 def as_secrets() -> tuple[list[Json], str]:
-    """Return new certificates as Secrets, and a digest whose change restarts the agents."""
+    """Return new certificates as Secrets, and a digest for the agents' pod template, so that they restart."""
     agents, runs = issue()
     digest = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
     return [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)], digest

@@ -67,11 +67,12 @@ class Agent:
     """The agent of one node. PlatformError if it is unavailable or refuses the caller or the request."""
 
     def __init__(self, node: str, address: str, credentials: Credentials, port: int = PORT) -> None:
-        self.node, self.address = node, address
+        self.node = node
+        self.address = address
         token = credentials.token_file.read_text().strip()
         self._client = httpx.Client(
             base_url=f"https://{authority(address, port)}",
-            verify=_trust(str(credentials.tls)),
+            verify=_tls_context(str(credentials.tls)),
             headers={"Authorization": f"Bearer {token}"},
             timeout=CONNECT_S,
         )
@@ -94,7 +95,7 @@ class Agent:
             ) from None
         if answer.status_code != 200:
             raise PlatformError(f"the agent of {self.node} refuses: {content.get('error', answer.status_code)}")
-        return Reply(content["result"], sent, content["received"], content["replied"], got)
+        return Reply(content["result"], sent=sent, received=content["received"], replied=content["replied"], got=got)
 
     def close(self) -> None:
         """Close the connection."""
@@ -122,8 +123,9 @@ def keep_contact(agent: Agent) -> None:
 
 
 @lru_cache
-def _trust(directory: str) -> ssl.SSLContext:
+def _tls_context(directory: str) -> ssl.SSLContext:
     folder = Path(directory)
-    context = lenient(ssl.create_default_context(cafile=str(folder / "ca.crt")))  # the CA of 0.7.0 has no key usage
+    # Strict verification would refuse a CA from release 0.7.0, which has no key usage.
+    context = lenient(ssl.create_default_context(cafile=str(folder / "ca.crt")))
     context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
     return context

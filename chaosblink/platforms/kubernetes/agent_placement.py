@@ -1,6 +1,7 @@
 """Fits the agents' DaemonSet to a cluster: its nodes, its priority and its pull secret. Says why agents are missing.
 
 An agent is our privileged pod on each node, which injects faults when a run asks for them over HTTPS.
+`chaosblink allow` calls these functions on the manifests (`objects`) before it applies them.
 """
 
 from __future__ import annotations
@@ -37,14 +38,18 @@ def nodes_of(agents: Json) -> list[str]:
 
 
 def confine(agents: Json, nodes: set[str]) -> None:
-    """Let the agents run only on these nodes, with an ordinary priority. A term can name only one node."""
+    """Change the DaemonSet so that the agents run only on these nodes, and with an ordinary priority."""
+    # Kubernetes allows only one name in a `matchFields` term, and any one term may match.
     terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in sorted(nodes)]
     pod_spec(agents)["affinity"] = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": terms}}}
     del pod_spec(agents)["priorityClassName"]
 
 
 def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
-    """Let the accounts among these objects pull with a copy of the Secret NAMESPACE/NAME; return the objects to add."""
+    """Let our pods pull their image with a copy of the user's pull secret, whose `source` is NAMESPACE/NAME.
+
+    This changes the ServiceAccounts among `objects`, and returns the further objects to apply.
+    """
     if not re.fullmatch(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*", source):
         raise PlatformError(f"--pull-secret {source!r}: name a Secret as NAMESPACE/NAME")
     try:
@@ -73,9 +78,10 @@ def why_missing(api: Api) -> str:
     ]
     if any("ImagePull" in reason for reason in reasons):
         reasons.append("check the image's name and the pull secret")
-    with suppress(PlatformError):
+    with suppress(PlatformError):  # the events are only a further hint, and the user may have no right to list them
         chosen = "involvedObject.name=chaosblink-agent,reason=FailedCreate"
         events = api.ask("list events", f"{CORE}/namespaces/{names.NAMESPACE}/events", fieldSelector=chosen)["items"]
         if events and not reasons:
-            reasons = [" ".join(max(events, key=lambda event: event.get("lastTimestamp") or "")["message"].split())]
+            latest = max(events, key=lambda event: event.get("lastTimestamp") or "")
+            reasons = [" ".join(latest["message"].split())]
     return "; ".join(reasons) or "Kubernetes reports no cause"

@@ -19,7 +19,7 @@ Progress = Callable[[str], None]
 AGENTS_WITHIN_S = 180.0
 """Seconds for all agents to pull their image and become ready."""
 KEPT = ("Namespace", "PersistentVolumeClaim")
-"""Kinds that grant nothing and may hold run folders."""
+"""The kinds of object that are never removed. They grant no rights, and may hold the results of runs."""
 
 
 def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelled: Iterable[str] = ()) -> None:
@@ -27,7 +27,7 @@ def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelle
 
     Agents first undo open faults. The runs' volume stays.
     """
-    installed = render("suite", image="none", certificate="none")
+    installed = render("suite", image="none", certificate="none")  # for a removal, only kinds and names matter
     agents = agent_placement.daemon_set(installed)
     installed += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
     applier = Applier(api)
@@ -46,9 +46,10 @@ def until_agents_are_ready(api: Api) -> None:
         path = f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent"
         agents = api.ask("get the agents' daemonset", path)
         status = agents.get("status", {})
-        current = status.get("observedGeneration") == agents["metadata"]["generation"]
+        is_status_current = status.get("observedGeneration") == agents["metadata"]["generation"]
         wanted = status.get("desiredNumberScheduled", 0)
-        return bool(current and wanted and status.get("updatedNumberScheduled") == status.get("numberReady") == wanted)
+        all_new_and_ready = status.get("updatedNumberScheduled") == status.get("numberReady") == wanted
+        return bool(is_status_current and wanted and all_new_and_ready)
 
     try:
         until(ready, AGENTS_WITHIN_S, "every node's agent is ready", every=1.0)
@@ -98,18 +99,25 @@ def _allows(api: Api, namespace: str) -> bool:
 
 
 def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[str]) -> bool:
-    """Try every step, and return whether all succeeded."""
-    applier, restored = Applier(api), True
+    """Put the cluster back as it was. Try every step, and return whether all succeeded.
+
+    `before` has each manifest with the object as the cluster had it, or None. `unlabelled` namespaces had no label.
+    """
+    applier = Applier(api)
+    restored = True
     for name in unlabelled:
         try:
-            label(api, name, None)
+            label(api, name, value=None)
         except PlatformError:
-            restored &= not _may_still_allow(api, name)
+            if _may_still_allow(api, name):
+                restored = False
     for manifest, earlier in reversed(before):
         try:
             if earlier is not None:
-                fields = {key: earlier[key] for key in manifest.keys() & earlier.keys() - {"metadata"}}
-                applier.apply([{key: manifest[key] for key in ("apiVersion", "kind", "metadata")} | fields])
+                # Apply the earlier values of the fields that we set. The earlier metadata has a stale version.
+                identity = {key: manifest[key] for key in ("apiVersion", "kind", "metadata")}
+                our_fields = (manifest.keys() & earlier.keys()) - {"metadata"}
+                applier.apply([identity | {key: earlier[key] for key in our_fields}])
             elif existing(api, manifest):
                 applier.remove([manifest])
         except PlatformError:
@@ -118,7 +126,7 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
 
 
 def _may_still_allow(api: Api, namespace: str) -> bool:
-    """Return whether a namespace may have the label; a user who cannot remove it usually could not set it."""
+    """Return whether a namespace may have the label that we could not remove. Often we could not set it either."""
     try:
         return _allows(api, namespace)
     except PlatformError:

@@ -1,7 +1,7 @@
 """Client of a cluster's API: returns JSON, has a deadline for each request, and reports failures in one line.
 
-Requests use paths with the connections and credentials of the `kubernetes` package, because importing one of its
-generated classes costs each process of a run two seconds of CPU.
+It uses the connections and credentials of the `kubernetes` package, but builds the URLs itself. Importing one of that
+package's generated classes would cost each process of a run two seconds of CPU.
 """
 
 from __future__ import annotations
@@ -29,17 +29,19 @@ from chaosblink.platforms.kubernetes import kubeconfig, names
 PATIENCE = (3.0, 15.0)
 """Timeouts in seconds for connecting and for an answer."""
 WATCH_S = 10
-"""Length of one watch. If the API dies without closing it, a change may be noticed this much later."""
+"""Seconds that one watch lasts. If the API dies without closing it, a change may be noticed this much later."""
 CONNECTIONS = 32
-"""Kept connections: each watch occupies one."""
+"""The size of the connection pool. Each watch occupies one connection."""
 SILENT_S = 3600.0
-"""Maximum silence of a followed log."""
+"""Seconds for which a followed log may be silent."""
 THROTTLED_S = 60.0
 """How long a request is repeated while the API answers 429 with Retry-After."""
-CORE, APPS = "/api/v1", "/apis/apps/v1"
+CORE = "/api/v1"
+APPS = "/apis/apps/v1"
 WORKLOADS = {"StatefulSet": "statefulsets", "Deployment": "deployments"}
 """Kinds of workloads and their names in paths."""
-MERGE, APPLY = "application/strategic-merge-patch+json", "application/apply-patch+yaml"
+MERGE = "application/strategic-merge-patch+json"
+APPLY = "application/apply-patch+yaml"
 REPLACE = "application/merge-patch+json"
 """Types of PATCH: change the given fields, also become their owner, or replace whole lists."""
 Json = dict[str, Any]
@@ -97,12 +99,14 @@ class Api:
     """The API of one cluster; `cluster` is the name that users see."""
 
     def __init__(self, configuration: client.Configuration, cluster: str) -> None:
-        configuration.retries, configuration.connection_pool_maxsize = False, CONNECTIONS
+        configuration.retries = False
+        configuration.connection_pool_maxsize = CONNECTIONS
         self.cluster = cluster
         self.configuration = configuration
         self.throttled_s = THROTTLED_S
         self.client = client.ApiClient(configuration)
         self._kinds: dict[str, dict[str, Json]] = {}
+        """A cache of the API's discovery: by the path of an API group, the resource of each kind."""
         if configuration.verify_ssl and configuration.ssl_ca_cert:
             with connection(f"the certificates for cluster {cluster} cannot be used"):
                 _accept_old_cas(self.client.rest_client.pool_manager.connection_pool_kw)
@@ -118,28 +122,33 @@ class Api:
         """Return the JSON answer; `what` completes "no permission to ...", `query` is for the URL (labelSelector)."""
         content = "" if body is None else json.dumps(body)
         content_type = patch if method == "PATCH" else "application/json"
-        answer = self.patiently(lambda: self._answer(what, path, query, PATIENCE[1], method, content_type, content))
+        _, answer_s = PATIENCE
+        answer = self.patiently(lambda: self._request(what, path, query, answer_s, method, content_type, content))
         with connection(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
             return dict(json.loads(answer.data))
 
     def stays(self, what: str, path: str, version: str) -> bool:
-        """Watch a list of this resource version; False as soon as it changes, True if it did not for WATCH_S."""
+        """Watch a list from this resource version, and return whether it stays unchanged for WATCH_S."""
         query = {"watch": "true", "resourceVersion": version, "timeoutSeconds": WATCH_S}
         began = time.monotonic()
-        answer = self.patiently(lambda: self._answer(what, path, query, WATCH_S + 2))
+        answer = self.patiently(lambda: self._request(what, path, query, within=WATCH_S + 2))
         with connection(f"cluster {self.cluster} broke off a watch"):
             changed = any(answer.stream(1))
         if changed:
             answer.close()
         answer.release_conn()
-        return not changed and time.monotonic() - began >= WATCH_S / 2  # a proxy may end every watch at once
+        has_lasted = time.monotonic() - began >= WATCH_S / 2  # a proxy may end a watch at once, which proves nothing
+        return not changed and has_lasted
 
     def path_of(self, body: Json) -> str:
         """Return the path of an object from its manifest; Missing if the cluster does not know the kind."""
-        version, kind, metadata = body["apiVersion"], body["kind"], body["metadata"]
+        version = body["apiVersion"]
+        kind = body["kind"]
+        metadata = body["metadata"]
         root = CORE if version == "v1" else f"/apis/{version}"
         if root not in self._kinds:
             served = self.ask(f"list the kinds of {version}", root)["resources"]
+            # A name with a slash is a subresource, such as `pods/log`.
             self._kinds[root] = {each["kind"]: each for each in served if "/" not in each["name"]}
         if kind not in self._kinds[root]:
             raise Missing(f"cluster {self.cluster} has no kind {kind} of {version}")
@@ -151,12 +160,12 @@ class Api:
         """Repeat a request for as long as the API throttles it. The API has not acted on such a request."""
         return tenacity.Retrying(
             retry=tenacity.retry_if_exception_type(Throttled),
-            wait=_as_asked,
+            wait=_requested_wait_s,
             stop=tenacity.stop_before_delay(self.throttled_s),
             reraise=True,
         )(request)
 
-    def _answer(
+    def _request(
         self,
         what: str,
         path: str,
@@ -166,7 +175,7 @@ class Api:
         content_type: str = "",
         body: str = "",
     ) -> urllib3.BaseHTTPResponse:
-        """Return the answer before its body is read."""
+        """Send one request, and return the answer before its body is read; PlatformError unless it succeeds."""
         with connection(f"cluster {self.cluster} cannot be reached"):
             answer: urllib3.BaseHTTPResponse = self.client.rest_client.pool_manager.request(
                 method,
@@ -207,7 +216,8 @@ class Api:
 
     def put(self, path: str, body: Json) -> None:
         """Change the given fields of an object, or create it if missing; `path` is its collection's."""
-        name, kind = body["metadata"]["name"], path.rpartition("/")[2]
+        name = body["metadata"]["name"]
+        kind = path.rpartition("/")[2]
         try:
             self.ask(f"update {name} among {kind}", f"{path}/{name}", "PATCH", body)
         except Missing:
@@ -226,13 +236,15 @@ class Api:
 
     def lines(self, namespace: str, pod: str, container: str, **query: Any) -> Iterator[str]:
         """Yield the lines of a container's log; with follow="true" until the container ends."""
-        what, path = f"read the log of {namespace}/{pod}", f"{CORE}/namespaces/{namespace}/pods/{pod}/log"
-        answer = self.patiently(lambda: self._answer(what, path, {"container": container, **query}, SILENT_S))
+        what = f"read the log of {namespace}/{pod}"
+        path = f"{CORE}/namespaces/{namespace}/pods/{pod}/log"
+        answer = self.patiently(lambda: self._request(what, path, {"container": container, **query}, SILENT_S))
         with connection(f"the log of {pod} broke off"):
             for line in answer:
                 yield line.removesuffix(b"\n").decode(errors="replace")
 
     def _refusal(self, what: str, status: int, message: str) -> PlatformError:
+        """Return the exception for an HTTP status."""
         if status == 404:
             return Missing(f"cluster {self.cluster}: nothing found when trying to {what}")
         if status == 409:
@@ -257,7 +269,7 @@ def retry_after(header: str | None) -> float | None:
         return None
 
 
-def _as_asked(state: tenacity.RetryCallState) -> float:
+def _requested_wait_s(state: tenacity.RetryCallState) -> float:
     """Return the seconds that the API has asked us to wait."""
     error = state.outcome.exception() if state.outcome else None
     return error.after_s if isinstance(error, Throttled) else 0.0
@@ -286,7 +298,7 @@ def _first_line(error: BaseException) -> str:
 
 
 def connect(name: str) -> Api:
-    """Return the selected cluster: by its UID in a pod of the suite, otherwise by a context of the kubeconfig.
+    """Return the selected cluster: in one of our own pods that pod's, and otherwise one from the kubeconfig.
 
     PlatformError if none was selected, if it does not exist, or if this pod is in another cluster.
     """
@@ -314,7 +326,7 @@ def of_context(context: str) -> Api:
     try:
         kubeconfig.load(context, configuration)
     except (config.ConfigException, OSError) as error:
-        raise PlatformError(f"no context {context!r} can be used: {_first_line(error)}; {_contexts()}") from None
+        raise PlatformError(f"no context {context!r} can be used: {_first_line(error)}; {_list_contexts()}") from None
     return Api(configuration, context)
 
 
@@ -324,13 +336,13 @@ def context_of(name: str) -> str:
     if not chosen and os.environ.get(TARGET) == "kind":
         chosen = f"kind-{name}"
     if not chosen:
-        raise PlatformError(f"a cluster is touched only if it is named: --context NAME; {_contexts()}")
+        raise PlatformError(f"a cluster is touched only if it is named: --context NAME; {_list_contexts()}")
     return chosen
 
 
-def _contexts() -> str:
+def _list_contexts() -> str:
     """List the contexts, also if none is current (then `list_kube_config_contexts` would fail)."""
     contexts = kubeconfig.contexts()
-    return (
-        f"there is no kubeconfig; {OTHER_PLACES}" if contexts is None else f"there are {', '.join(contexts) or 'none'}"
-    )
+    if contexts is None:
+        return f"there is no kubeconfig; {OTHER_PLACES}"
+    return f"there are {', '.join(contexts) or 'none'}"

@@ -59,7 +59,7 @@ def cordoned(node: Json) -> bool:
 
 def cordon(api: Api, name: str, on: bool) -> None:
     """Cordon a node, or uncordon it."""
-    body = {"spec": {"unschedulable": on or None}}
+    body = {"spec": {"unschedulable": on or None}}  # in a patch, None removes the field
     api.ask(f"{'cordon' if on else 'uncordon'} node {name}", f"{CORE}/nodes/{name}", "PATCH", body)
 
 
@@ -69,7 +69,7 @@ def is_control_plane(node: Json) -> bool:
 
 
 def set_aside(node: Json) -> bool:
-    """Return whether the node is reserved for the suite's runs; no fault ever affects it."""
+    """Return whether the user has reserved the node for our own test pods; no fault ever affects it."""
     return bool(node["metadata"].get("labels", {}).get(names.SUITE_NODE) == "true")
 
 

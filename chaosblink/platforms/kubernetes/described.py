@@ -2,7 +2,9 @@
 
 A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
 `Part`. It names a namespace, a label selector for its pods, a Service, and the Secrets with the clients' account. A
-`Member` is a server with its pod.
+`Member` is a server with its pod. `part.written` is what the user wrote, and `part.entry` is what the product declares
+about its account. The file's `paths` are HTTP requests to the user's own application. An agent is our pod on each node,
+which injects faults.
 """
 
 from __future__ import annotations
@@ -55,8 +57,10 @@ def members(api: Api, part: Part) -> list[Member]:
     selected = []
     for pod in sorted(api.pods(part.namespace, part.selector), key=lambda pod: str(pod["metadata"]["name"])):
         if (address := pod["status"].get("podIP")) and pod["status"].get("phase") not in ("Succeeded", "Failed"):
-            instance = Instance(pod["metadata"]["name"], part.kind, 0, address, part.port, pod["spec"]["nodeName"])
-            selected.append(Member(instance, part.namespace, pod, {}, _container(pod, part)))
+            name = pod["metadata"]["name"]
+            node = pod["spec"]["nodeName"]
+            instance = Instance(name, part.kind, ordinal=0, address=address, port=part.port, node=node)
+            selected.append(Member(instance, part.namespace, pod, workload={}, box=_container(pod, part)))
     return selected
 
 
@@ -66,14 +70,10 @@ def _container(pod: Json, part: Part) -> str:
         container["name"]: [one["containerPort"] for one in container.get("ports", [])]
         for container in pod["spec"]["containers"]
     }
-    servers = [
-        name for name in ports_by_container if is_other(part.kind) or not PROXY_OR_EXPORTER.search(name)
-    ] or list(ports_by_container)
-    candidates = (
-        [part.container]
-        if part.container
-        else [name for name in ports_by_container if part.port in ports_by_container[name]] or servers
-    )
+    with_port = [name for name, ports in ports_by_container.items() if part.port in ports]
+    # A proxy or exporter is a sidecar, unless the entry is one of the user's further servers, which may be proxies.
+    no_sidecars = [name for name in ports_by_container if is_other(part.kind) or not PROXY_OR_EXPORTER.search(name)]
+    candidates = [part.container] if part.container else (with_port or no_sidecars or list(ports_by_container))
     if len(candidates) != 1 or candidates[0] not in ports_by_container:
         raise PlatformError(
             f"set {part.kind}.container to the server of {pod['metadata']['name']}: {', '.join(ports_by_container)}"
@@ -91,18 +91,20 @@ def _service(api: Api, part: Part) -> Json:
 
 def entrance(api: Api, part: Part) -> tuple[str, int]:
     """Return the address and port of a part's Service; PlatformError if clients cannot use it."""
-    service, port = _service(api, part), int(part.service.partition(":")[2])
-    if service.get("clusterIP", "None") == "None" or port not in [each["port"] for each in service["ports"]]:
+    service = _service(api, part)
+    port = int(part.service.partition(":")[2])
+    is_headless = service.get("clusterIP", "None") == "None"
+    if is_headless or port not in [each["port"] for each in service["ports"]]:
         raise PlatformError(f"{part.kind}.service={part.service}: name a Service with a cluster IP, and its port")
     return service["clusterIP"], port
 
 
 def credentials(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file, its Secrets and its pods; PlatformError if any lacks."""
-    secrets = {name: content for name in part.secrets if (content := _secret(api, part, name)) is not None}
-    refuse(_lacking(api, part, secrets))
+    secrets = {name: content for name in part.secrets if (content := _read_secret(api, part, name)) is not None}
+    refuse(_missing_secrets(api, part, secrets))
     named = {name: secrets[secret][key] for name, (secret, key) in part.sources.items()}
-    files = {name: _in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
+    files = {name: _read_file_in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
     values = part.entry.values(part.written, secrets.get(part.secret, {}), named | files)
     needed = part.entry.needed(values) if part.secret or files else ()
     if lacking := [name for name in needed if name not in values]:
@@ -113,20 +115,20 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
             f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(keys) or 'no keys'}, "
             f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, keys) for name in lacking)}"
         )
-    return values | {key: _resolved(api, part, key) for key in part.endpoints}
+    return values | {key: _address_of_setting(api, part, key) for key in part.endpoints}
 
 
-def _resolved(api: Api, part: Part, key: str) -> str:
+def _address_of_setting(api: Api, part: Part, key: str) -> str:
     """Return the address and port of the Service that one of the product's own settings names."""
     try:
         return authority(*entrance(api, replace(part, service=part.endpoints[key])))
     except Away:
         raise
     except PlatformError as error:
-        raise PlatformError(str(error).replace(".service", f".{key}", 1)) from None
+        raise PlatformError(str(error).replace(".service", f".{key}", 1)) from None  # name the right key
 
 
-def _secret(api: Api, part: Part, name: str) -> dict[str, str] | None:
+def _read_secret(api: Api, part: Part, name: str) -> dict[str, str] | None:
     try:
         content = api.secret(part.namespace, name)
     except Missing:
@@ -134,7 +136,7 @@ def _secret(api: Api, part: Part, name: str) -> dict[str, str] | None:
     return {key: value.decode(errors="replace").strip("\r\n") for key, value in content.items()}
 
 
-def _lacking(api: Api, part: Part, secrets: dict[str, dict[str, str]]) -> Iterator[str]:
+def _missing_secrets(api: Api, part: Part, secrets: dict[str, dict[str, str]]) -> Iterator[str]:
     """Yield a line for each Secret of a part that was not found, and for each key that one of the others lacks."""
     for name in (each for each in part.secrets if each not in secrets):
         if name == part.secret:
@@ -149,19 +151,23 @@ def _lacking(api: Api, part: Part, secrets: dict[str, dict[str, str]]) -> Iterat
 
 
 def _keys_of_new_secret(api: Api, part: Part) -> tuple[str, ...]:
-    """Return the keys of a new Secret. Unless the entry decides, they depend on the product, as for `describe`."""
-    if (needed := part.entry.needed(part.written)) != part.entry.account:
+    """Return the keys that the user must put into a new Secret.
+
+    Unless the entry's settings decide that, the operator or chart that installed the pods may demand further keys.
+    """
+    needed = part.entry.needed(part.written)
+    if needed != part.entry.account:
         return needed
-    products = [
-        each for each in components.KNOWN[part.kind].signs().installers if each.selector and each.extra_account_keys
-    ]
-    labels = [pod["metadata"].get("labels", {}) for pod in api.pods(part.namespace, part.selector)] if products else []
-    return needed + next(
-        (each.extra_account_keys for each in products if labels and selects(each.selector, labels[0])), ()
-    )
+    known_installers = components.KNOWN[part.kind].signs().installers
+    installers = [each for each in known_installers if each.selector and each.extra_account_keys]
+    pods = api.pods(part.namespace, part.selector) if installers else []
+    for installer in installers:
+        if pods and selects(installer.selector, pods[0]["metadata"].get("labels", {})):
+            return needed + installer.extra_account_keys
+    return needed
 
 
-def _in_pod(api: Api, part: Part, name: str, path: str) -> str:
+def _read_file_in_pod(api: Api, part: Part, name: str, path: str) -> str:
     """Return a file of the first server's container that has it, such as one that Vault's agent has injected."""
     why = "no pod runs"
     for member in members(api, part):
@@ -172,7 +178,7 @@ def _in_pod(api: Api, part: Part, name: str, path: str) -> str:
     raise PlatformError(f"{part.kind}.keys.{name}: {path} cannot be read ({why}); name another file, or a Secret")
 
 
-def _in_header(api: Api, parts: Parts, key_in_file: str, source: str) -> str:
+def _read_header_secret(api: Api, parts: Parts, key_in_file: str, source: str) -> str:
     """Return the value of `secret:NAME/KEY`, which the file has under `key_in_file`."""
     namespace, name, key = path_keys.in_secret(source, parts.namespaces[0])
     try:
@@ -188,7 +194,7 @@ def _in_header(api: Api, parts: Parts, key_in_file: str, source: str) -> str:
 
 def _remedy(part: Part, name: str, keys: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
-    other_keys = components.KNOWN[part.kind].signs().other_keys
+    other_keys = components.KNOWN[part.kind].signs().other_keys  # the names that common charts use instead
     likely = [key for key in keys if key in other_keys.get(name, ()) or name in key.lower()]
     if not likely and name in part.entry.settings:
         return f"add `{name}: NAME` to the entry"
@@ -197,10 +203,10 @@ def _remedy(part: Part, name: str, keys: list[str]) -> str:
 
 def problems(api: Api, parts: Parts) -> Iterator[str]:
     """Yield one line for each thing that the file names and the cluster lacks."""
-    yield from problems_of_parts(api, parts, credentials, _find_service)
+    yield from problems_of_parts(api, parts, credentials, _check_service)
     for source in path_keys.sources(parts.paths):
         try:
-            _in_header(api, parts, "paths", source)
+            _read_header_secret(api, parts, "paths", source)
         except Away:
             raise
         except PlatformError as error:
@@ -210,26 +216,27 @@ def problems(api: Api, parts: Parts) -> Iterator[str]:
 def problems_of_parts(api: Api, parts: Parts, *steps: Callable[[Api, Part], object]) -> Iterator[str]:
     """Yield why a part has no pods, or else the error of each step."""
     for part in parts.values():
-        for step in (_find_pods, *steps):
+        for step in (_check_pods, *steps):
             try:
                 step(api, part)
             except Away:
                 raise
             except PlatformError as error:
                 yield str(error)
-                if step is _find_pods:  # with a wrong namespace, everything else is missing too
+                if step is _check_pods:  # with a wrong namespace, everything else is missing too
                     break
 
 
-def _find_pods(api: Api, part: Part) -> None:
+def _check_pods(api: Api, part: Part) -> None:
     if not members(api, part):
         raise PlatformError(f"{part.kind}: no pod in {part.namespace} has {part.selector}; correct the selector")
 
 
-def _find_service(api: Api, part: Part) -> None:
+def _check_service(api: Api, part: Part) -> None:
     if part.service:
         entrance(api, part)
-    if part.service and not part.entry.has_data:  # a store proves this with its data
+    # Check that the Service leads to the selected pods. For a server with data, a write that arrives proves that later.
+    if part.service and not part.entry.has_data:
         wanted = _service(api, part).get("selector", {}).items()
         if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in members(api, part)):
             raise PlatformError(f"{part.kind}: {part.service} does not lead to all selected pods; correct the selector")
@@ -265,19 +272,26 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""
-        self.api, self.name, self.parts, self.state, self._private = api, name, parts, state, private or state
+        self.api = api
+        self.name = name
+        self.parts = parts
+        self.state = state
+        self._private = private or state
         self.options = os.environ.get("CHAOSBLINK_OPTIONS", "")
         self.settings = path_keys.without_header_values(parts.content)
         self.granted: list[str] = []
-        self._listing, self._agents = Selected(api, parts), {}
+        """The further rights that the user has granted with `chaosblink allow --also`."""
+        self._listing = Selected(api, parts)
+        self._agents = {}
 
     @classmethod
     def of(cls, api: Api, name: str, file: Path) -> DescribedTarget:
         """Return the platform of the file that came with this pod."""
-        folders = names.KEPT / "described", Path(tempfile.gettempdir()) / "accounts"
-        for folder in folders:
+        state = names.KEPT / "described"  # on the persistent volume
+        private = Path(tempfile.gettempdir()) / "accounts"
+        for folder in (state, private):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        target = cls(api, name, platform_file.read(file), *folders)
+        target = cls(api, name, platform_file.read(file), state, private)
         target.granted = file.with_name(GRANTED).read_text().split()
         return target
 
@@ -331,11 +345,12 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         return dict(json.loads(file.read_text()))
 
     def _service(self, part: Part) -> Service:
-        values, host = credentials(self.api, part), f"{part.service_name}.{part.namespace}.svc"
-        return part.for_clients(values, entrance(self.api, part) if part.service else ("", 0), host, self._private)
+        values = credentials(self.api, part)
+        address = entrance(self.api, part) if part.service else ("", 0)
+        return part.for_clients(values, address, f"{part.service_name}.{part.namespace}.svc", self._private)
 
     def _header_secret(self, key: str, source: str) -> str:
-        return _in_header(self.api, self.parts, key, source)
+        return _read_header_secret(self.api, self.parts, key, source)
 
     def _raw_log(self, instance: Instance, after: float) -> str:
         return self._pod_log(instance, after, limitBytes=logs.READ, timestamps="true")
@@ -347,6 +362,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         return []
 
     def _hang_up_cause(self, servers: list[Instance]) -> str:
+        """Return advice for servers that close our connections at once, if a service mesh may be the cause."""
         specs = [(self.member(each).pod or {}).get("spec", {}) for each in servers]
         containers = [
             container["name"]

@@ -20,27 +20,29 @@ from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.manifests import Applier, render
 from chaosblink.recording import traits
 
-RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+ROLE = "chaosblink-described-run"
+"""The name of the role that runs get in each namespace of the platform."""
 ALSO = "chaosblink.io/also"
 """The role's annotation with the values of `allow --also`."""
 
 
-def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
+def _used_objects(parts: Parts) -> dict[str, dict[str, list[str]]]:
     """Return the names of the Secrets and Services that the file uses, by namespace and resource."""
     by_namespace: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
     for part in parts.values():
         services = [each.partition(":")[0] for each in (part.service, *part.endpoints.values())]
-        for resource, name in (*(("secrets", each) for each in part.secrets), *(("services", s) for s in services)):
-            if name:
+        for resource, used_names in {"secrets": part.secrets, "services": services}.items():
+            for name in filter(None, used_names):
                 by_namespace[part.namespace].setdefault(resource, []).append(name)
-    for source in path_keys.sources(parts.paths):
+    for source in path_keys.sources(parts.paths):  # the secrets in requests to the user's application
         namespace, name, _ = path_keys.in_secret(source, parts.namespaces[0])
         by_namespace[namespace].setdefault("secrets", []).append(name)
     return by_namespace
 
 
 def _namespaces_with_exec(parts: Parts) -> list[str]:
-    """Return the namespaces in whose pods every run starts commands: to help a server, or to read a file."""
+    """Return the namespaces in whose pods every run starts commands: the user's `after_start`, or to read a file."""
     return [part.namespace for part in parts.values() if AFTER_START in part.written or files_in_pod(part.written)]
 
 
@@ -50,39 +52,41 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
     `also` names the rights beyond those for the agents' faults.
     """
     described.check(api, parts)
-    nodes = nodes_by_use(api)[1]  # also checks that a node is reserved for the suite
+    _reserved, drainable_nodes = nodes_by_use(api)  # also checks that a node is reserved for our own pods
     if "drain" not in also:
-        nodes = []
-    elif not nodes:
+        drainable_nodes = []
+    elif not drainable_nodes:
         raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
     tls, certificate = agent_certificates.as_secrets()
     namespace, *suite = render("suite", image=image, certificate=certificate, openshift=api.is_openshift())
     in_our_namespace = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
-    pulling = agent_placement.pulling(api, pull_secret, in_our_namespace) if pull_secret else []
+    for_pulling = agent_placement.pulling(api, pull_secret, in_our_namespace) if pull_secret else []
     _place_agents(api, parts, agent_placement.daemon_set(in_our_namespace))
-    # This policy lets a run change nothing of a node but its cordon.
-    in_our_namespace += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
+    if drainable_nodes:  # add the admission policy that lets a run change nothing of a node but its cordon
+        in_our_namespace += [each for each in suite if each["metadata"]["name"] == "chaosblink-run-nodes"]
     logged = [part.namespace for part in parts.values() if part.log]
     roles = render(
         "described",
-        named=_named(parts),
+        named=_used_objects(parts),
         also=sorted(also),
-        nodes=nodes,
-        logged=logged,
+        nodes=drainable_nodes,
+        logged=logged,  # the namespaces whose logs a run may read
         entered=_namespaces_with_exec(parts),
     )
-    return [namespace, *tls, *pulling, *in_our_namespace, *roles]
+    return [namespace, *tls, *for_pulling, *in_our_namespace, *roles]
 
 
 def _place_agents(api: Api, parts: Parts, agents: Json) -> None:
     """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
     nodes = {member.instance.node for part in parts.values() for member in described.members(api, part)}
     earlier = existing(api, agents)
-    if earlier is None or agent_placement.nodes_of(earlier):
-        agent_placement.confine(agents, nodes | set(agent_placement.nodes_of(earlier) if earlier else ()))
-    elif not earlier.get("status", {}).get("numberReady"):
+    if earlier is None:
         agent_placement.confine(agents, nodes)
-    elif "priorityClassName" not in agent_placement.pod_spec(earlier):
+    elif earlier_nodes := agent_placement.nodes_of(earlier):
+        agent_placement.confine(agents, nodes | set(earlier_nodes))
+    elif not earlier.get("status", {}).get("numberReady"):  # they were meant for all nodes, but none runs
+        agent_placement.confine(agents, nodes)
+    elif "priorityClassName" not in agent_placement.pod_spec(earlier):  # they stay on all nodes, with their priority
         del agent_placement.pod_spec(agents)["priorityClassName"]
 
 
@@ -118,19 +122,21 @@ def grant(api: Api, objects: list[Json]) -> None:
 def guard(api: Api, parts: Parts, options: str) -> list[str]:
     """Return the values of `--also` that hold in all the file's namespaces; PlatformError unless chaos is allowed.
 
-    `options` select cluster and file.
+    `options` are the user's command-line options for the cluster and the file, which the error message repeats.
     """
     also = set(traits.rights().values())
-    for namespace, named in _named(parts).items():
+    for namespace, named in _used_objects(parts).items():
         try:
             allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.LABEL) == names.ALLOWED
             role = api.ask(f"get role {ROLE}", f"{RBAC}/namespaces/{namespace}/roles/{ROLE}")
         except Missing:
-            allowed, role = False, {"rules": []}
+            allowed = False
+            role = {"rules": []}
         also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO, "").split())
         granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
-        allowed &= namespace not in _namespaces_with_exec(parts) or "pods/exec" in granted
-        if not allowed or any(set(wanted) - set(granted.get(resource, [])) for resource, wanted in named.items()):
+        lacks_exec = namespace in _namespaces_with_exec(parts) and "pods/exec" not in granted
+        lacks_objects = any(set(wanted) - set(granted.get(resource, [])) for resource, wanted in named.items())
+        if not allowed or lacks_exec or lacks_objects:
             raise PlatformError(
                 f"namespace {namespace} does not allow chaos for this file; "
                 f"its operator can allow it: chaosblink allow {options} --image IMAGE"
@@ -147,5 +153,5 @@ def revoke(api: Api) -> None:
     roles = api.ask("list roles", f"{RBAC}/roles", fieldSelector=f"metadata.name={ROLE}")["items"]
     named: Json = {role["metadata"]["namespace"]: {} for role in roles}
     for namespace in named:
-        label(api, namespace, None)
+        label(api, namespace, value=None)
     Applier(api).remove(render("described", named=named, also=[], nodes=[]))

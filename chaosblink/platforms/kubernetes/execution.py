@@ -1,4 +1,8 @@
-"""Runs commands in containers like `kubectl exec`, and copies run folders from the cluster's volume."""
+"""Runs commands in containers like `kubectl exec`, and copies the results of runs out of the cluster.
+
+A run in a cluster writes its results to a run folder on our persistent volume. `reader` starts a pod that mounts this
+volume, and copies the folders from there with `tar`.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,8 @@ def execute(
     `within` is in seconds.
     """
     namespace, pod, _ = place
-    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(typed))), time.monotonic() + within
+    socket = api.patiently(lambda: _open_exec(api, place, command, stdin=bool(typed)))  # retries while throttled
+    deadline = time.monotonic() + within
     broken = f"the connection to {pod} broke off"
     with closing(socket):
         if typed:
@@ -56,7 +61,8 @@ def execute(
                 printed = socket.read_stdout(timeout=0)
             output.write(printed or b"")
         output.write(socket.read_stdout() or b"")
-        stderr, outcome = socket.read_stderr() or b"", socket.read_channel(ERROR_CHANNEL)
+        stderr = socket.read_stderr() or b""
+        outcome = socket.read_channel(ERROR_CHANNEL)  # the final Status, also after a success
     if not outcome:
         raise Away(f"{broken} before {command[0]} had ended")
     if why := _failure(outcome):
@@ -84,7 +90,7 @@ def _failure(outcome: bytes) -> str:
     return f"ended with {codes[0]}" if codes else f"could not be run: {' '.join(str(status.get('message')).split())}"
 
 
-def _opened(api: Api, place: tuple[str, str, str], command: list[str], stdin: bool) -> Any:
+def _open_exec(api: Api, place: tuple[str, str, str], command: list[str], stdin: bool) -> Any:
     namespace, pod, container = place
     streams = {"stdin": str(stdin).lower(), "stdout": "true", "stderr": "true"}
     query = urlencode({"container": container, "command": command, **streams}, doseq=True)
@@ -110,7 +116,8 @@ class Reader:
     """A pod that mounts the runs' volume."""
 
     def __init__(self, api: Api, pod: str) -> None:
-        self._api, self._place = api, (names.NAMESPACE, pod, "reader")
+        self._api = api
+        self._place = (names.NAMESPACE, pod, "reader")
 
     def runs(self) -> list[str]:
         """Return the names of the run folders on the volume."""
@@ -146,11 +153,16 @@ def _unpack(archive: Path) -> None:
 def reader(api: Api, image: str) -> Iterator[Reader]:
     """Yield a reader and remove it at the end; PlatformError if its pod does not start."""
     name = f"chaosblink-reader-{secrets.token_hex(3)}"
-    objects, applier = render("reader", name=name, image=image), Applier(api)
+    objects = render("reader", name=name, image=image)
+    applier = Applier(api)
     applier.apply(objects)
     try:
-        what = f"run folders cannot be copied: {name} runs"
-        require(lambda: api.pod(names.NAMESPACE, name)["status"].get("phase") == "Running", READY_WITHIN_S, what, 0.3)
+        require(
+            lambda: api.pod(names.NAMESPACE, name)["status"].get("phase") == "Running",
+            READY_WITHIN_S,
+            f"run folders cannot be copied: {name} runs",
+            every=0.3,
+        )
         yield Reader(api, name)
     finally:
         applier.remove(objects)

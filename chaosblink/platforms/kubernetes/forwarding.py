@@ -1,7 +1,7 @@
 """Reaches the ports of pods through the cluster's API, with the user's own rights. Nothing is installed.
 
 A way is one of the API's two means to get there: `portforward`, or `exec` with a relay in bash. Both use a WebSocket,
-here called a stream.
+here called a stream. The commands that only read a platform use this, because they run outside the cluster.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ It waits for its children, because a PostgreSQL with pid 1 takes the death of an
 ON_CALL = f"echo; read -t 60 || exit 0; {RELAY}"
 """A relay that says when it has started, and connects when it gets a line."""
 SPARE_RELAYS = 3
-"""Relays for each pod that start before the first question. On a busy node, a start takes longer than a timeout."""
+"""Relays for each pod that start in advance. On a busy node, a start takes longer than a client's timeout."""
 REFUSES_WITHIN_S = 1.0
 """Seconds in which a pod's loopback refuses a forwarded connection."""
 IDLE_S = 10.0
-"""Seconds of silence after which a connection is closed; every question has timed out by then."""
+"""Seconds of silence after which a connection is closed; every client's request has timed out by then."""
 
 
 class Tunnel:
@@ -45,18 +45,21 @@ class Tunnel:
 
     def __init__(self, api: Api, member: Member, port: int, idle_s: float = 0) -> None:
         """`idle_s` replaces IDLE_S, for requests that take longer."""
-        self._api, self._headers, self._idle_s = api, api.credentials() | PROTOCOL, idle_s or IDLE_S
+        self._api = api
+        self._headers = api.credentials() | PROTOCOL
+        self._idle_s = idle_s or IDLE_S
         self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
         command = ["bash", "-c", ON_CALL, member.instance.address, port]
         self._ways: dict[str, dict[str, Any]] = {
             "portforward": {"ports": port},
             "exec": {"container": member.box, "command": command, "stdin": "true", "stdout": "true"},
         }
+        """The query parameters of each way that may work, in the order in which they are tried."""
         self.working = ""
         """The way over which the server has answered."""
         self.refused: set[str] = set()
         """The ways for which the user has no right."""
-        self._spare: list[Any] = []
+        self._spare_relays: list[Any] = []
         self._listener = socket.create_server((LOOPBACK, 0))
         self.port: int = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, daemon=True).start()
@@ -66,20 +69,22 @@ class Tunnel:
         with suppress(OSError, WebSocketException):
             if not self._forwards():
                 del self._ways["portforward"]
-                self._spare += filter(None, (self._open("exec") for _ in range(SPARE_RELAYS)))
+                self._spare_relays += filter(None, (self._open("exec") for _ in range(SPARE_RELAYS)))
 
     def _forwards(self) -> bool:
         """Return whether port forwarding reaches the server, which must listen on the pod's loopback for that."""
         if not (stream := self._open("portforward")):
             return False
         try:
-            stream.recv_data(), stream.recv_data()  # the greetings
+            for _ in range(2):  # the data channel and the error channel each begin with a greeting
+                stream.recv_data()
             stream.settimeout(REFUSES_WITHIN_S)
-            return bool(stream.recv_data()[1][:1] == b"\0")
+            _opcode, message = stream.recv_data()
+            return bool(message[:1] == b"\0")  # the server speaks first; a refusal would come on the error channel
         except WebSocketException as error:
-            return isinstance(error, WebSocketTimeoutException)
+            return isinstance(error, WebSocketTimeoutException)  # no refusal, so the server waits for its client
         finally:
-            _end(stream)
+            _close_stream(stream)
 
     def _open(self, way: str) -> Any:
         """Return a stream that is ready for a client; None if the API refuses it."""
@@ -87,33 +92,37 @@ class Tunnel:
         try:
             stream = create_websocket(self._api.configuration, get_websocket_url(url), self._headers)
         except WebSocketBadStatusException as error:
-            self.refused |= {way} if error.status_code in (401, 403) else set()
+            if error.status_code in (401, 403):
+                self.refused.add(way)
             return None
         stream.settimeout(IDLE_S)
-        while way == "exec" and len(stream.recv_data()[1]) == 1:  # a channel's number without data
+        # Wait for the relay's first line. Before it come messages that have only a channel's number.
+        while way == "exec" and len(stream.recv_data()[1]) == 1:
             pass
         return stream
 
     def close(self) -> None:
         """Stop listening, and end the unused relays."""
-        while self._spare:
-            _end(self._spare.pop())
+        while self._spare_relays:
+            _close_stream(self._spare_relays.pop())
         with closing(self._listener), suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
 
     def _accept(self) -> None:
         with suppress(OSError):
             while True:
-                threading.Thread(target=self._serve, args=self._listener.accept()[:1], daemon=True).start()
+                client, _ = self._listener.accept()
+                threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
     def _serve(self, client: socket.socket) -> None:
         """Try each way until the server answers. What the client has sent so far is sent again."""
         sent = bytearray()
         with client, suppress(OSError, WebSocketException):
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            for way in [self.working] if self.working else [*self._ways]:
+            ways = [self.working] if self.working else list(self._ways)
+            for way in ways:
                 try:
-                    stream = self._spare.pop()
+                    stream = self._spare_relays.pop()
                 except IndexError:
                     stream = self._open(way)
                 if not stream:
@@ -122,24 +131,36 @@ class Tunnel:
                     if self._carry(client, stream, way, sent):
                         return
                 finally:
-                    _end(stream)
+                    _close_stream(stream)
 
     def _carry(self, client: socket.socket, stream: Any, way: str, sent: bytearray) -> bool:
-        """Copy in both directions; return False if the pod's side ends before the server has answered."""
-        output, greetings = (0, {0, 1}) if way == "portforward" else (1, set())  # a greeting repeats the port
+        """Copy in both directions; return False if the pod's side ends before the server has answered.
+
+        `sent` collects the client's bytes, so that another way can send them again.
+        """
+        if way == "portforward":
+            output_channel = 0
+            awaited_greetings = {0, 1}  # the first message of each channel only repeats the port
+        else:
+            output_channel = 1
+            awaited_greetings = set()
         answered = False
         with DefaultSelector() as selector, suppress(OSError, WebSocketException):
             for end in (client, stream.sock):
                 selector.register(end, EVENT_READ)
             if way == "exec":
-                stream.send_binary(b"\0\n")
+                stream.send_binary(b"\0\n")  # the relay connects when it gets a line
             if sent:
                 stream.send_binary(b"\0" + sent)
             while True:
-                buffered = getattr(stream.sock, "pending", int)()  # TLS may have read ahead
-                ready = [stream.sock] if buffered else [key.fileobj for key, _ in selector.select(self._idle_s)]
+                if _has_buffered_data(stream):
+                    ready = [stream.sock]
+                else:
+                    ready = [key.fileobj for key, _ in selector.select(self._idle_s)]
+                if not ready:  # both sides are idle
+                    return True
                 if stream.sock not in ready:
-                    if not ready or not (data := client.recv(2**16)):
+                    if not (data := client.recv(2**16)):  # the client has closed its connection
                         return True
                     sent += data
                     stream.send_binary(b"\0" + data)
@@ -149,16 +170,23 @@ class Tunnel:
                     break
                 if kind != ABNF.OPCODE_BINARY or len(data) < 2:
                     continue
-                if data[0] in greetings:
-                    greetings.remove(data[0])
-                elif data[0] == output:
-                    answered, self.working = True, way
+                channel = data[0]
+                if channel in awaited_greetings:
+                    awaited_greetings.remove(channel)
+                elif channel == output_channel:
+                    answered = True
+                    self.working = way
                     client.sendall(data[1:])
                 else:  # an error, or the end of the command
                     break
         return answered
 
 
-def _end(stream: Any) -> None:
+def _has_buffered_data(stream: Any) -> bool:
+    """Return whether TLS has read ahead. A selector does not report such data."""
+    return hasattr(stream.sock, "pending") and bool(stream.sock.pending())
+
+
+def _close_stream(stream: Any) -> None:
     stream.close(timeout=0)
     stream.shutdown()

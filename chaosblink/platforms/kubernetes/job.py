@@ -1,4 +1,8 @@
-"""Runs a command of the suite as a Job in the cluster, shows its log and returns its exit code."""
+"""Runs a `chaosblink` command as a Job in the cluster, shows its log and returns its exit code.
+
+Experiments on a cluster run there, so that their clients reach the pods directly. The Job's pod gets the user's
+platform file (`parts`, the description of the servers) through a Secret. Its main container is called `suite`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,11 @@ LARGEST = 900_000
 
 
 def pod_variables(api: Api, image: str, arguments: list[str], options: str, folder: str) -> dict[str, Any]:
-    """Return the variables of the pod's template; `folder` is the run's, or "" to name it after the start time."""
+    """Return the variables of the pod's template.
+
+    `arguments` are the command's words, and `options` are the user's own options, which messages repeat. `folder` names
+    the folder for the results; if it is empty, that is named after the start time.
+    """
     return {
         "image": image,
         "arguments": arguments,
@@ -54,8 +62,11 @@ class Job:
 
     def __init__(self, api: Api, name: str, image: str, objects: list[Json]) -> None:
         """Create the objects: the Job of this name, and what is removed together with it."""
-        self._api, self._applier, self._objects = api, Applier(api), objects
-        self.name, self.image = name, image
+        self._api = api
+        self._applier = Applier(api)
+        self._objects = objects
+        self.name = name
+        self.image = image
         self._applier.apply(objects)
 
     def run(self, say: Say) -> int:
@@ -69,7 +80,7 @@ class Job:
         try:
             return self.run(say)
         finally:
-            with undisturbed():
+            with undisturbed():  # Ctrl-C must not interrupt the removal
                 self.remove()
 
     def address(self) -> str:
@@ -79,7 +90,7 @@ class Job:
 
     def output_of(self, command: list[str], typed: bytes = b"") -> str | None:
         """Run a short command in the pod and return its output; None unless the pod runs."""
-        if "running" not in self._state() or not (pod := self._pod()):
+        if "running" not in self._container_state() or not (pod := self._pod()):
             return None
         return output_of(self._api, (names.NAMESPACE, pod["metadata"]["name"], "suite"), command, typed, within=60)
 
@@ -96,14 +107,14 @@ class Job:
         pods = self._api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={self.name}")
         return pods[0] if pods else None
 
-    def _state(self) -> dict[str, Any]:
+    def _container_state(self) -> dict[str, Any]:
         pod = self._pod()
         statuses = (pod or {}).get("status", {}).get("containerStatuses") or [{}]
         return dict(statuses[0].get("state") or {})
 
     def _until_started(self) -> None:
         def started() -> bool:
-            state = self._state()
+            state = self._container_state()
             return "running" in state or "terminated" in state
 
         try:
@@ -115,9 +126,10 @@ class Job:
 
     def _follow(self, say: Say) -> None:
         """Pass on the log until its end; after a broken stream, continue after the last line."""
-        last = ""
+        last_shown = ""
         while True:
-            behind = last  # only skips lines of an earlier stream; within one, timestamps may be equal
+            # A new stream repeats the log. Compare only with earlier streams, because two lines may share a timestamp.
+            shown_before = last_shown
             pod = self._pod()
             if pod is None:
                 return
@@ -125,36 +137,40 @@ class Job:
                 options = {"follow": "true", "timestamps": "true"}
                 for stamped in self._api.lines(names.NAMESPACE, pod["metadata"]["name"], "suite", **options):
                     stamp, _, line = stamped.partition(" ")
-                    if _nanoseconds(stamp) > behind:
-                        last = _nanoseconds(stamp)
+                    if _sortable_time(stamp) > shown_before:
+                        last_shown = _sortable_time(stamp)
                         say(line)
             except Missing:
                 return
             except Away as error:
                 say(f"(the log stream broke and is resumed: {error})")
-            # the run may have stopped the control plane
-            [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
+            # Wait for the API, which the experiment may have stopped. The list makes even an empty state count as true.
+            [state] = require(
+                lambda: [self._container_state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0
+            )
             if "running" not in state:
                 return
             time.sleep(_RESUME_AFTER_S)  # a stream may keep breaking
 
     def _exit_code(self) -> int:
         try:
-            ended = until(lambda: self._state().get("terminated"), ENDED_WITHIN_S, f"{self.name} has ended", every=0.3)
+            ended = until(
+                lambda: self._container_state().get("terminated"), ENDED_WITHIN_S, f"{self.name} has ended", every=0.3
+            )
         except Timeout:
             raise PlatformError(f"{self.name} is gone from cluster {self._api.cluster} and left no exit code") from None
         assert ended
         return int(ended["exitCode"])
 
 
-def _nanoseconds(stamp: str) -> str:
+def _sortable_time(stamp: str) -> str:
     """Return a log line's time with nine fractional digits, so that times can be compared as text."""
     seconds, _, fraction = stamp.rstrip("Z").partition(".")
     return f"{seconds}.{fraction:0<9}"
 
 
 class DescribedJob(Job):
-    """A Job that gets the platform file and the agents' image."""
+    """A Job that gets the platform file. It uses the same image as the agents, our pods that inject faults."""
 
     def __init__(
         self,
@@ -167,15 +183,18 @@ class DescribedJob(Job):
         files: dict[str, bytes] | None = None,
     ) -> None:
         """`files` appear in the pod's folder `FILES`, by their relative paths."""
-        name, image = f"chaosblink-{command}-{secrets.token_hex(4)}", agents_image(api)
-        files = {"platform": json.dumps(parts.content).encode(), **_stores(parts), **(files or {})}
+        name = f"chaosblink-{command}-{secrets.token_hex(4)}"
+        image = agents_image(api)
+        files = {"platform": json.dumps(parts.content).encode(), **_plugin_files(parts), **(files or {})}
         if sum(map(len, files.values())) > LARGEST:
             raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
         words = [command, "--platform", str(FILES / "platform"), *arguments]
+        # A Secret's keys cannot be paths, so the files are numbered.
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
         pod = pod_variables(api, image, words, options, folder)
         pod["variables"] = {DESCRIPTION: str(FILES / "platform")}
-        pod["variables"] |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
+        if os.environ.get(SUMMARY_FOLLOWS):
+            pod["variables"][SUMMARY_FOLLOWS] = "1"
         pod["volumes"] = {
             "secrets": {"emptyDir": {}},
             "ca": {"emptyDir": {}},
@@ -183,7 +202,8 @@ class DescribedJob(Job):
             "tmp": {"emptyDir": {"medium": "Memory"}},
         }
         contents = secret(name, {str(number): content for number, content in enumerate(files.values())})
-        super().__init__(api, name, image, [contents, *render("job", name=name, subject=subject.current(), **pod)])
+        job_objects = render("job", name=name, subject=subject.current(), **pod)
+        super().__init__(api, name, image, [contents, *job_objects])
 
 
 def agents_image(api: Api) -> str:
@@ -192,16 +212,21 @@ def agents_image(api: Api) -> str:
     return str(agents["spec"]["template"]["spec"]["containers"][0]["image"])
 
 
-def _stores(parts: Parts) -> dict[str, bytes]:
-    """Return the files that install other packages' stores in the pod, whose image does not have them.
+def _plugin_files(parts: Parts) -> dict[str, bytes]:
+    """Return the files that install third-party plug-ins for data stores in the pod, whose image does not have them.
 
-    Only a store that is a single module can be taken along. A made-up dist-info folder holds its entry point.
+    Only a plug-in that is a single module can be taken along. A made-up dist-info folder holds its entry point.
     """
-    files, lines = {}, [f"[{plugins.PREFIX}stores]"]
-    stores = [kind for kind in parts if kind in plugins.installed("stores")]
-    for point in (plugins.installed("stores")[kind] for kind in stores if kind not in plugins.installed("components")):
+    files = {}
+    lines = [f"[{plugins.PREFIX}stores]"]
+    for kind in parts:
+        # The stores in the image have an entry point among the components too.
+        if kind not in plugins.installed("stores") or kind in plugins.installed("components"):
+            continue
+        point = plugins.installed("stores")[kind]
         source = Path(sys.modules[point.module].__file__ or "")
-        if source.name == f"{point.module}.py":
+        is_single_module = source.name == f"{point.module}.py"
+        if is_single_module:
             files[source.name] = source.read_bytes()
             lines.append(f"{point.name} = {point.value}")
     about = {"entry_points.txt": "\n".join(lines), "METADATA": "Name: brought\nVersion: 0\n"}

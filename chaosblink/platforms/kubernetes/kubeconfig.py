@@ -43,10 +43,11 @@ def _merged() -> _Merger:
 
 
 class _Merger(kube_config.KubeConfigMerger):
-    """Merges the files of KUBECONFIG. For kubectl, but not for the library, whatever is empty is absent."""
+    """Merges the files of KUBECONFIG. Like kubectl, and unlike the library, it ignores empty files and values."""
 
     def load_config(self, path: str) -> None:
-        content = self.config_files[path] = _read(Path(path))
+        content = _read(Path(path))
+        self.config_files[path] = content
         if content and self.config_merged is None:
             self.config_merged: Any = kube_config.ConfigNode(path, {section: [] for section in SECTIONS}, path)
         for section, key in SECTIONS.items():
@@ -85,7 +86,10 @@ def _settings(entry: dict[str, Any] | None) -> dict[str, Any]:
 
 
 class _Loader(kube_config.KubeConfigLoader):
-    """The library's loader only logs a failed login program, and then sends requests as an anonymous user."""
+    """Loads one context, and raises an error if its login program fails.
+
+    The library's own loader only logs that, and then sends requests as an anonymous user.
+    """
 
     def _load_user_token(self) -> bool:
         if has_token := bool(super()._load_user_token()):
@@ -100,7 +104,8 @@ class _Loader(kube_config.KubeConfigLoader):
     def _load_from_exec_plugin(self) -> bool:
         if "exec" not in self._user:
             return False
-        status = _log_in(self._user.value["exec"], self._cluster.value, self._get_base_path(self._user.path))
+        folder = self._get_base_path(self._user.path)
+        status = _log_in(program=self._user.value["exec"], cluster=self._cluster.value, folder=folder)
         if "token" in status:
             self.token = f"Bearer {status['token']}"
         else:
@@ -116,18 +121,12 @@ class _Loader(kube_config.KubeConfigLoader):
 def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> dict[str, str]:
     """Run the program of a user's `exec` and return the status of its ExecCredential."""
     name = str(program.get("command"))
-    spec: dict[str, Any] = {"interactive": sys.stdin.isatty() and program.get("interactiveMode") != "Never"}
-    if program.get("provideClusterInfo"):
-        extensions = [
-            one["extension"] for one in cluster.get("extensions") or [] if one["name"].endswith("k8s.io/exec")
-        ]
-        spec["cluster"] = cluster | ({"config": extensions[0]} if extensions else {})
-    request = {"apiVersion": program.get("apiVersion"), "kind": "ExecCredential", "spec": spec}
+    request = _credential_request(program, cluster)
     variables = {str(one["name"]): str(one["value"]) for one in program.get("env") or []}
     try:
         child = subprocess.Popen(
             [name, *map(str, program.get("args") or [])],
-            stdin=None if spec["interactive"] else subprocess.DEVNULL,
+            stdin=None if request["spec"]["interactive"] else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=None if sys.stderr.isatty() else subprocess.PIPE,
             cwd=folder or None,
@@ -149,8 +148,18 @@ def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> di
     return status
 
 
+def _credential_request(program: dict[str, Any], cluster: dict[str, Any]) -> dict[str, Any]:
+    """Return the ExecCredential that a login program gets in KUBERNETES_EXEC_INFO."""
+    spec: dict[str, Any] = {"interactive": sys.stdin.isatty() and program.get("interactiveMode") != "Never"}
+    if program.get("provideClusterInfo"):
+        extensions = cluster.get("extensions") or []
+        for_program = [each["extension"] for each in extensions if each["name"].endswith("k8s.io/exec")]
+        spec["cluster"] = cluster | ({"config": for_program[0]} if for_program else {})
+    return {"apiVersion": program.get("apiVersion"), "kind": "ExecCredential", "spec": spec}
+
+
 def _output(child: subprocess.Popen[bytes]) -> tuple[bytes, str]:
-    """Wait for the program, and return its standard output and its messages."""
+    """Wait for the program, and return its standard output and its messages. While it is slow, show the messages."""
     shown = 0
     try:
         while True:

@@ -1,5 +1,7 @@
 """The lease that prevents two runs at the same time, and the token that agents accept only from its holder.
 
+An agent is our privileged pod on each node, which injects faults when a run asks for them.
+
 As in Kubernetes' own clients, no clocks are compared. A run that wants a held lease watches it, and takes it if it is
 not renewed for its duration, measured locally while the API answers. While the API is unavailable no run can take the
 lease, so the holder continues; it ends if it finds another holder afterwards.
@@ -25,11 +27,11 @@ from chaosblink.platforms.kubernetes.agent_client import digest
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Conflict, Json, Missing
 from chaosblink.system.state import write_private
 
-HELD_S, RENEWED_EVERY_S, WATCHED_EVERY_S = 30, 4.0, 1.0
-"""The lease's duration, and the seconds between two renewals and between two looks at another run's lease.
-
-The duration is long enough for one renewal that times out and a second one.
-"""
+HELD_S = 30
+"""The lease's duration in seconds. It is long enough for one renewal that times out and a second one."""
+RENEWED_EVERY_S = 4.0
+WATCHED_EVERY_S = 1.0
+"""Seconds between two looks at another run's lease."""
 LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{names.NAMESPACE}/leases/{names.LEASE}"
 
 
@@ -40,7 +42,8 @@ def held(api: Api, name: str, token: Path) -> Iterator[None]:
     PlatformError if another active run holds the lease, which takes some seconds to find out. If the lease is lost,
     this process gets SIGTERM.
     """
-    lease, over = Lease(api, name), threading.Event()
+    lease = Lease(api, name)
+    over = threading.Event()
     lease.take()
     renewing = threading.Thread(target=_keep_renewing, args=(lease, over), daemon=True)
     renewing.start()
@@ -75,19 +78,20 @@ class Lease:
     """The cluster's lease as seen by one run; `identity` is unique, also among runs on one machine."""
 
     def __init__(self, api: Api, name: str) -> None:
-        self._api, self.identity = api, f"{name}_{secrets.token_hex(4)}"
-        self._seen: Json = {}
+        self._api = api
+        self.identity = f"{name}_{secrets.token_hex(4)}"
+        self._last_read: Json = {}
 
     def take(self) -> None:
         """Take the lease; PlatformError if another run holds it."""
         other = self._read()
         if other and not self._has_ended(other) and self._is_renewed(other):
-            raise self._taken(other)
+            raise self._held_error(other)
         try:
             self._write(self.identity)
         except Conflict:
-            raise self._taken(self._read()) from None
-        except Away:  # only the answer may have been lost
+            raise self._held_error(self._read()) from None
+        except Away:  # the API did not answer, but the write may have succeeded
             if not self.is_ours():
                 raise
 
@@ -95,7 +99,7 @@ class Lease:
         """Renew the lease and return whether this run still holds it."""
         try:
             self._write(self.identity)
-        except Conflict:  # also after a renewal whose answer was lost
+        except Conflict:  # another run has written it, or an earlier renewal of ours whose answer was lost
             return self._read() in (self.identity, "")
         return True
 
@@ -116,24 +120,25 @@ class Lease:
             raise PlatformError(
                 f"cluster {self._api.cluster} has no lease {names.LEASE}: {names.allow_command(self._api.cluster)}"
             ) from None
-        return self._holder(answer)
+        return self._remember(answer)
 
     def _write(self, holder: str) -> None:
         """Write the holder; Conflict if the lease has changed since it was last read."""
         now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")  # informative only
         spec = {"holderIdentity": holder, "leaseDurationSeconds": HELD_S if holder else 1, "renewTime": now}
-        self._holder(self._api.ask(f"update lease {names.LEASE}", LEASE, "PUT", {**self._seen, "spec": spec}))
+        self._remember(self._api.ask(f"update lease {names.LEASE}", LEASE, "PUT", {**self._last_read, "spec": spec}))
 
-    def _holder(self, answer: Json) -> str:
+    def _remember(self, answer: Json) -> str:
         """Remember an answer and return its holder; Away if it is not a lease."""
         if "metadata" not in answer:
             raise Away(f"cluster {self._api.cluster} answered with something that is not a lease")
-        self._seen = {**answer, "spec": answer.get("spec") or {}}
-        return self._seen["spec"].get("holderIdentity") or ""
+        self._last_read = {**answer, "spec": answer.get("spec") or {}}
+        return self._last_read["spec"].get("holderIdentity") or ""
 
     def _is_renewed(self, other: str) -> bool:
         """Watch the lease for its duration and return whether the other run renews it."""
-        spec, since = self._seen["spec"], time.monotonic()
+        spec = self._last_read["spec"]
+        since = time.monotonic()
         lasts = spec.get("leaseDurationSeconds", HELD_S)
         print(
             f"{_machine(other)} held the platform last; checking for up to {lasts} s if it still does", file=sys.stderr
@@ -142,8 +147,8 @@ class Lease:
             time.sleep(WATCHED_EVERY_S)
             asked = time.monotonic()
             holder = self._read()
-            if self._seen["spec"] != spec:
-                return bool(holder)
+            if self._last_read["spec"] != spec:
+                return bool(holder)  # it was renewed, or else released
             if asked - since > lasts:
                 return False
 
@@ -153,10 +158,10 @@ class Lease:
         try:
             phase = self._api.pod(names.NAMESPACE, pod)["status"].get("phase")
         except Missing:
-            return pod.startswith("chaosblink-")
+            return pod.startswith("chaosblink-")  # one of our pods, which is gone; any other name is a machine's
         return phase in ("Succeeded", "Failed")
 
-    def _taken(self, other: str) -> PlatformError:
+    def _held_error(self, other: str) -> PlatformError:
         where = f"cluster {self._api.cluster} ({_machine(other)})"
         return PlatformError(f"another run holds the platform in {where}; wait for it to end")
 

@@ -1,4 +1,4 @@
-"""Lists a platform's instances in a cluster, and the readiness of pods and workloads."""
+"""Lists a platform's servers (instances) in a cluster, and the readiness of pods and workloads."""
 
 from __future__ import annotations
 
@@ -43,6 +43,7 @@ class Listing:
     def __init__(self, api: Api) -> None:
         self._api = api
         self._members: tuple[float, list[Member]] = (-FRESH_S, [])
+        """The time of the last answer, and that answer."""
 
     def members(self) -> list[Member]:
         """Return all instances sorted by name. PlatformError if the API refuses, or has never answered."""
@@ -54,7 +55,7 @@ class Listing:
         except Away:
             if not known:
                 raise
-            # each timeout takes seconds, and callers must not wait for one every time
+            # Each timeout takes seconds. Date the old answer ahead, so that the next callers do not wait again.
             self._members = (time.monotonic() + AWAY_S, known)
             return known
         known = sorted(fresh, key=lambda member: member.instance.name)
@@ -83,11 +84,16 @@ class Workload:
 
 def workload(item: Json) -> Workload:
     """Return the readiness of a StatefulSet or Deployment from the API's object."""
-    metadata, status = item["metadata"], item.get("status", {})
-    seen = status.get("observedGeneration", 0) >= metadata["generation"]
-    ready = min(status.get("readyReplicas", 0), status.get("updatedReplicas", 0)) if seen else 0
+    metadata = item["metadata"]
+    status = item.get("status", {})
+    is_status_current = status.get("observedGeneration", 0) >= metadata["generation"]
+    ready = min(status.get("readyReplicas", 0), status.get("updatedReplicas", 0)) if is_status_current else 0
     return Workload(
-        metadata["name"], metadata["namespace"], metadata["labels"][COMPONENT], item["spec"].get("replicas", 1), ready
+        name=metadata["name"],
+        namespace=metadata["namespace"],
+        component=metadata["labels"][COMPONENT],
+        wanted=item["spec"].get("replicas", 1),
+        ready=ready,
     )
 
 
@@ -104,7 +110,8 @@ def why_not_ready(pod: Json) -> str:
 def _why(status: Json) -> str:
     containers = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
     for container in containers:
-        waiting, ended = container["state"].get("waiting", {}), container["state"].get("terminated", {})
+        waiting = container["state"].get("waiting", {})
+        ended = container["state"].get("terminated", {})
         if waiting.get("reason") not in (None, "PodInitializing", "ContainerCreating"):
             message = f": {waiting['message']}" if waiting.get("message") else ""
             return f"{container['name']} {waiting['reason']} after {container['restartCount']} restarts{message}"

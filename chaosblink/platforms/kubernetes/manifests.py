@@ -1,4 +1,4 @@
-"""The suite's own objects in a cluster: rendered from platform/kubernetes, and managed with the user's credentials."""
+"""Renders BlinkChaos's own Kubernetes objects from Jinja templates, and applies them with the user's credentials."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ NAMES = {
     "run_tls": names.RUN_TLS,
     "agent_tls": names.AGENT_TLS,
 }
+"""The default variables of every template."""
 
 
 def render(template: str, *folders: Path, **variables: Any) -> list[dict[str, Any]]:

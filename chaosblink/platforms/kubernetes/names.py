@@ -1,4 +1,7 @@
-"""Names of the suite's objects in a cluster, and paths of mounted files in the suite's pods."""
+"""Names of BlinkChaos's own objects in a cluster, and paths of the files that are mounted in its pods.
+
+"The suite" is BlinkChaos. A run is a Job that executes experiments, and an agent is our pod on each node.
+"""
 
 from __future__ import annotations
 
@@ -9,15 +12,18 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.locations import MOUNTED as MOUNTED
 
 NAMESPACE = "chaosblink"
-LABEL, ALLOWED = "chaosblink.io/chaos", "allowed"
+LABEL = "chaosblink.io/chaos"
+ALLOWED = "allowed"
+"""Faults may hit only pods whose namespace has LABEL with this value."""
 COMPONENT = "app.kubernetes.io/component"
 SUITE_NODE = "chaosblink.io/suite"
-
+"""The label of the nodes that are reserved for runs, and are never broken."""
 
 RUN_ACCOUNT = "chaosblink-run"
 LEASE = "chaosblink-run"
 TOKEN = "chaosblink-run-token"
-RUN_TLS, AGENT_TLS = "chaosblink-run-tls", "chaosblink-agent-tls"
+RUN_TLS = "chaosblink-run-tls"
+AGENT_TLS = "chaosblink-agent-tls"
 AGENT_LABEL = "app.kubernetes.io/name=chaosblink-agent"
 VOLUME = "chaosblink-runs"
 

@@ -1,4 +1,4 @@
-"""The pods of a platform file for a command that only reads: from this machine, without agents, a Job or a label.
+"""Opens a platform file's pods for a command that only reads. It runs on this machine, and installs nothing.
 
 Each pod is reached through a tunnel, a port on this machine that leads through the cluster's API. `parts` are the
 entries of the platform file, the user's description of their pods.
@@ -27,12 +27,16 @@ class _Forwarded(FileTarget):
     kind = "forwarded"
 
     def __init__(self, api: Api, parts: Parts, private: Path) -> None:
-        self._api, self.parts, self.settings, self._private = api, parts, parts.content, private
+        """Open a tunnel to each pod; PlatformError if pods or accounts are missing. `private` gets the secrets."""
+        self._api = api
+        self.parts = parts
+        self.settings = parts.content
+        self._private = private
         refuse(described.problems_of_parts(api, parts, described.credentials))
         members = described.Selected(api, parts).members()
         self._services = self.use_services(self.look_up_services(self._service))
         self.tunnels = [(each, Tunnel(api, each, each.instance.port)) for each in members]
-        self._members = {_behind(tunnel, each.instance): each for each, tunnel in self.tunnels}
+        self._members = {_through_tunnel(tunnel, each.instance): each for each, tunnel in self.tunnels}
 
     def instances(self, component: str | None = None) -> list[Instance]:
         return [each for each in self._members if component in (None, each.component)]
@@ -51,11 +55,14 @@ class _Forwarded(FileTarget):
         return self._members[server].annotations
 
     def _service(self, part: Part) -> Service:
+        """Return an entry's account without an address, because clients connect to each pod and not to its Service."""
         host = f"{part.service_name}.{part.namespace}.svc"
-        return part.for_clients(described.credentials(self._api, part), ("", 0), host, self._private)
+        account = described.credentials(self._api, part)
+        return part.for_clients(account, entrance=("", 0), host=host, private=self._private)
 
 
-def _behind(tunnel: Tunnel, server: Instance) -> Instance:
+def _through_tunnel(tunnel: Tunnel, server: Instance) -> Instance:
+    """Return a server with the tunnel's address and port. Its peers still know it by its own."""
     return replace(server, address=LOOPBACK, port=tunnel.port, known_as=server.address, own_port=server.port)
 
 
@@ -80,9 +87,11 @@ def opened(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
         for _, tunnel in target.tunnels:
             tunnel.close()
     reached = {member.instance.component for member, tunnel in target.tunnels if tunnel.working}
-    refuse(
-        f"{member.instance.component}: you may not reach its pods; "
-        f"ask for get and create on pods/{max(tunnel.refused)} in {member.namespace}"
-        for member, tunnel in target.tunnels
-        if tunnel.refused and member.instance.component not in reached
-    )
+    problems = []
+    for member, tunnel in target.tunnels:
+        component = member.instance.component
+        if tunnel.refused and component not in reached:
+            subresource = max(tunnel.refused)  # `portforward` rather than `exec`, if both were refused
+            remedy = f"ask for get and create on pods/{subresource} in {member.namespace}"
+            problems.append(f"{component}: you may not reach its pods; {remedy}")
+    refuse(problems)

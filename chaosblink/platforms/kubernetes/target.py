@@ -28,7 +28,7 @@ from chaosblink.system.state import write_private
 
 
 class KubernetesTarget(Target):
-    """A target whose instances are pods; see `chaosblink.platforms.Target` for the methods.
+    """A target whose servers (instances) are pods. A `Member` is an instance with its pod; `box` names its container.
 
     Instances have the names of their pods, so those of a Deployment change their names when they are replaced.
     """
@@ -36,7 +36,12 @@ class KubernetesTarget(Target):
     kind = "kubernetes"
 
     def __init__(self, api: Api, name: str, options: str, state: Path, listing: Listing) -> None:
-        self.api, self.name, self.options, self.state, self._listing = api, name, options, state, listing
+        """`options` are the command-line options that select the platform, and `state` is its local folder."""
+        self.api = api
+        self.name = name
+        self.options = options
+        self.state = state
+        self._listing = listing
         self._agents: dict[str, Agent] = {}
 
     @property
@@ -56,7 +61,8 @@ class KubernetesTarget(Target):
         if member.pod is None or container is None or not running:
             return None
         started = datetime.datetime.fromisoformat(running["startedAt"]).timestamp()
-        return Lifetime(0, started, f"{member.pod['metadata']['uid']}/{container['containerID'].rsplit('/', 1)[-1]}")
+        container_id = container["containerID"].rsplit("/", 1)[-1]
+        return Lifetime(pid=0, started=started, id=f"{member.pod['metadata']['uid']}/{container_id}")
 
     def output_of(self, instance: Instance, command: list[str], typed: bytes = b"", within: float = 20.0) -> str:
         """Run a short command in the server's container and return its output; PlatformError if it fails.
@@ -75,7 +81,8 @@ class KubernetesTarget(Target):
             return ""
         if after:
             options["sinceSeconds"] = max(1, math.ceil(time.time() - after))
-        where, lines = (member.namespace, instance.name, member.box), list[str]()
+        where = (member.namespace, instance.name, member.box)
+        lines: list[str] = []
         if container.get("restartCount") and "terminated" in container["lastState"]:
             try:
                 lines += self.api.lines(*where, **options, previous="true")
@@ -91,7 +98,7 @@ class KubernetesTarget(Target):
 
     @contextmanager
     def hold(self) -> Iterator[None]:
-        """Hold the cluster's lease and publish this run's token to the agents."""
+        """Hold the cluster's lease, publish this run's token to the agents, and let child processes use both."""
         with lease.held(self.api, platform.node(), self._token), handed_on(self.state):
             yield
 
@@ -134,7 +141,7 @@ class KubernetesTarget(Target):
         for member in self._listing.members():
             if (member.instance.name, member.instance.component) == (instance.name, instance.component):
                 return member
-        return Member(instance, "", None, {}, "")
+        return Member(instance, namespace="", pod=None, workload={}, box="")
 
     def version(self) -> str:
         """Return the cluster's version of Kubernetes."""
@@ -154,12 +161,18 @@ _SHARED_S = 5.0
 
 
 def _client(name: str) -> Api:
-    uid, now = os.environ.get(names.CLUSTER), time.monotonic()
-    if not uid:  # only a pod of the suite has one
+    """Return a client of the cluster. In one of our own pods, a recent client is reused."""
+    uid = os.environ.get(names.CLUSTER)
+    now = time.monotonic()
+    if not uid:  # only our own pods have that variable
         return connect(name)
-    if uid not in _clients or now - _clients[uid][0] >= _SHARED_S:
-        _clients[uid] = now, connect(name)
-    return _clients[uid][1]
+    if uid in _clients:
+        made_at, api = _clients[uid]
+        if now - made_at < _SHARED_S:
+            return api
+    api = connect(name)
+    _clients[uid] = (now, api)
+    return api
 
 
 def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:

@@ -180,7 +180,7 @@ def test_another_packages_store_gets_experiments_and_promises_and_travels_with_t
     found = promised(tmp_path, etcd, "etcd-leader-kill", "etcd-leader-freeze")
     assert found.keys() > {"etcd-writes-within", "etcd-writes-within-after-leader-freeze", "one-failover-while-held"}
     assert "one-leader-acknowledges" not in found
-    assert "chaosblink_etcd.py" in job._stores(platform_file.read(tmp_path / "shop.yaml"))
+    assert "chaosblink_etcd.py" in job._plugin_files(platform_file.read(tmp_path / "shop.yaml"))
 
 
 def test_a_store_that_cannot_be_loaded_is_named(etcd, tmp_path):

@@ -132,7 +132,7 @@ def test_the_container_is_never_guessed(opened, shop):
 
 def test_the_file_reaches_the_runs_pod_unchanged(opened, shop):
     parts = opened(accepted_single_points=["proxy"]).parts
-    assert job._stores(parts).keys() == {"brought-0.dist-info/entry_points.txt", "brought-0.dist-info/METADATA"}
+    assert job._plugin_files(parts).keys() == {"brought-0.dist-info/entry_points.txt", "brought-0.dist-info/METADATA"}
     shop.file.write_text(json.dumps(file_choice.usable(parts).content))
     assert platform_file.read(shop.file) == parts
 

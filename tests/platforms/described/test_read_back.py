@@ -139,11 +139,11 @@ def test_headers_go_only_to_their_own_server_and_into_no_record(tmp_path):
 
 def test_in_a_cluster_a_header_comes_from_a_secret_that_the_run_may_read(tmp_path):
     parts = platform_file.read(written(tmp_path, f"{SHOP}\n{GUIDE.replace('env:SHOP_TOKEN', 'secret:web/token')}"))
-    assert described_rights._named(parts)["shop"]["secrets"] == ["app", "web"]
+    assert described_rights._used_objects(parts)["shop"]["secrets"] == ["app", "web"]
     api = SimpleNamespace(secret=lambda *place: {("shop", "web"): {"token": b"abc"}}[place])
-    assert described._in_header(api, parts, "here", "secret:web/token") == "abc"
+    assert described._read_header_secret(api, parts, "here", "secret:web/token") == "abc"
     with pytest.raises(PlatformError, match="here: the Secret web has no key other; its keys are token"):
-        described._in_header(api, parts, "here", "secret:shop/web/other")
+        described._read_header_secret(api, parts, "here", "secret:shop/web/other")
 
 
 def test_a_path_may_tolerate_the_loss_of_its_last_writes(tmp_path):

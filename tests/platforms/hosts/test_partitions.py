@@ -217,9 +217,9 @@ def test_silence_before_the_partition_proves_nothing(lab):
     ],
 )
 def test_a_mounts_server_is_spared_or_the_partition_is_refused(machines, tmp_path, monkeypatch, mount, expected):
-    ask = lifelines._Machine._ask
+    ask = lifelines._Machine._run
     listed = {"cat /proc/mounts": f"echo server:/ /data {mount}"}
-    monkeypatch.setattr(lifelines._Machine, "_ask", lambda own, command: ask(own, listed.get(command, command)))
+    monkeypatch.setattr(lifelines._Machine, "_run", lambda own, command: ask(own, listed.get(command, command)))
     with in_use(written(tmp_path, machines.content)) as target:
         if isinstance(expected, str):
             assert expected in target.cannot("isolate")
