@@ -1,9 +1,11 @@
 """Runs the user's `after_start` command for a server that has restarted, for example to unseal it.
 
-The command comes from the server's entry in the platform file. For a container or machine it runs on this machine, and
-for a pod in the server's container. If a start fails, the end of the server's log is shown instead.
+To run that command is called helping the server. It comes from the server's entry in the platform file, in which the
+user describes the servers. For a container or machine it runs on this machine, and for a pod in the server's container.
+If a start fails, the end of the server's log is shown instead.
 
-A failure here is told to the user and decides nothing. The round goes on, and sees whether the server returns.
+A round is one execution of an experiment, and a life is one run of a server's main process. A failure here is only
+shown to the user: the round goes on, and sees whether the server returns.
 """
 
 from __future__ import annotations
@@ -41,8 +43,13 @@ from chaosblink.waiting import Timeout, repeated, until
 
 WITHIN_S = 45.0
 """Seconds for which the command is repeated until it succeeds, because the server may not listen yet."""
-KEY = re.compile(r"(?=[\w+/=.-]*\d)(?<![\w+/=.-])(?!/\w+/)[\w+/=.-]{24,}")
-"""A long word with a digit that is no path: it may be a key or a token."""
+KEY = re.compile(
+    r"(?=[\w+/=.-]*\d)"  # it has a digit,
+    r"(?<![\w+/=.-])"  # begins a word,
+    r"(?!/\w+/)"  # is no absolute path,
+    r"[\w+/=.-]{24,}"  # and is long
+)
+"""Matches a word that may be a key or a token."""
 KEY_VARIABLE = re.compile("(?i)key|share|pass|secret|token")
 """Matches the names of environment variables whose values are removed from any output."""
 
@@ -56,12 +63,14 @@ def helped(target: HostsTarget, victim: Victim) -> Iterator[None]:
     except Failed as error:
         tell_user(f"{victim.instance} did not come back: {error}")
         raise
-    done = target.state / "faults" / f"helped-{victim.place['token']}"
-    if AFTER_START in server.entry and not done.exists():  # a kill is undone twice if the victim restarts at once
-        for instance in (each for each in target.instances() if each.name == victim.instance):
-            if why := _run_here(server, instance):
-                tell_user(f"{AFTER_START} of {victim.instance} has failed: {redacted_tail(why, target)}")
-        done.touch()
+    # A kill whose victim restarts at once is undone twice. This file keeps the command from running twice too.
+    marker = target.state / "faults" / f"helped-{victim.place['token']}"
+    if AFTER_START not in server.entry or marker.exists():
+        return
+    for instance in target.instances():
+        if instance.name == victim.instance and (why := _run_on_this_machine(server, instance)):
+            tell_user(f"{AFTER_START} of {victim.instance} has failed: {redacted_tail(why, target)}")
+    marker.touch()
 
 
 @contextmanager
@@ -70,52 +79,69 @@ def attending_pods(target: FileTarget, timeline: Path) -> Iterator[None]:
     if not (components := _components_to_help(target)):
         yield
         return
-    seen = {target.lifetime(each) for component in components for each in target.instances(component)}
+    seen_lives = {target.lifetime(instance) for instance in _instances_of(target, components)}
 
     def help_one(instance: Instance) -> None:
         if text := _run_in_pod(target, instance):
             write_lines(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
 
-    def look() -> None:
-        for instance in (each for component in components for each in target.instances(component)):
-            if (life := target.lifetime(instance)) and life not in seen:
-                seen.add(life)
+    def help_new_containers() -> None:
+        for instance in _instances_of(target, components):
+            life = target.lifetime(instance)
+            if life and life not in seen_lives:
+                seen_lives.add(life)
                 threading.Thread(target=help_one, args=[instance], daemon=True).start()
 
-    with repeated(look, 0.5, PlatformError):
+    with repeated(help_new_containers, 0.5, PlatformError):  # twice a second, in spite of API errors
         yield
 
 
 def after_undo(target: object, entry: Entry) -> None:
-    """Help the pods that a fault has restarted, if no round attends to them, as in a rollback."""
-    if ROUND in os.environ or not isinstance(target, FileTarget) or not (components := _components_to_help(target)):
+    """Help the pods that a fault has restarted, as after a rollback. During a round, `attending_pods` does that."""
+    is_in_round = ROUND in os.environ
+    if is_in_round or not isinstance(target, FileTarget):
         return
-    hit = {victim.instance for victim in entry.victims}
-    began = datetime.datetime.fromisoformat(entry.wall).timestamp() if entry.wall else 0
+    if not (components := _components_to_help(target)):
+        return
+    victim_names = {victim.instance for victim in entry.victims}
+    fault_began = datetime.datetime.fromisoformat(entry.wall).timestamp() if entry.wall else 0
     with suppress(PlatformError, Timeout):
-        for instance in (each for component in components for each in target.instances(component) if each.name in hit):
+        for instance in _instances_of(target, components):
+            if instance.name not in victim_names:
+                continue
             life = until(partial(target.lifetime, instance), WITHIN_S, f"{instance.name} runs", every=0.5)
-            if life and life.started >= began and (text := _run_in_pod(target, instance)):
+            has_restarted = life and life.started >= fault_began
+            if has_restarted and (text := _run_in_pod(target, instance)):
                 tell_user(text)
 
 
 def _components_to_help(target: FileTarget) -> list[str]:
+    """Return the kinds of server that have the command and run in pods, which their `namespace` shows."""
     return [component for component, part in target.parts.items() if AFTER_START in part.written and part.namespace]
+
+
+def _instances_of(target: FileTarget, components: list[str]) -> Iterator[Instance]:
+    for component in components:
+        yield from target.instances(component)
 
 
 def _run_in_pod(target: Any, instance: Instance) -> str:
     """Run the command in a server's container, once in each of its lives; return a line for the user, or nothing."""
-    done = target.state / "faults" / f"helped-{zlib.crc32(repr(target.lifetime(instance)).encode()):08x}"
-    done.parent.mkdir(exist_ok=True)
+    life_id = zlib.crc32(repr(target.lifetime(instance)).encode())
+    marker = target.state / "faults" / f"helped-{life_id:08x}"
+    marker.parent.mkdir(exist_ok=True)
     try:
-        done.touch(exist_ok=False)
-    except FileExistsError:
+        marker.touch(exist_ok=False)
+    except FileExistsError:  # this life has been helped already
         return ""
-    part, service = target.parts[instance.component], target.services().get(instance.component)
-    words, stdin = _words(part.written[AFTER_START], instance.name, instance), b""
+    part = target.parts[instance.component]
+    service = target.services().get(instance.component)
+    words = _command_words(part.written[AFTER_START], instance.name, instance)
+    stdin = b""
     if service and AFTER_START_INPUT in service.files:
         stdin = f"{service.value(AFTER_START_INPUT)}\n".encode()
-        words = ["sh", "-c", f'head -c {len(stdin)} | "$@"', "sh", *words]  # the API cannot close a command's input
+        # The Kubernetes API cannot close a command's input, so `head` ends it after the last byte.
+        words = ["sh", "-c", f'head -c {len(stdin)} | "$@"', "sh", *words]
     why = ""
 
     def succeeds() -> bool:
@@ -133,7 +159,8 @@ def _run_in_pod(target: Any, instance: Instance) -> str:
     return f"{AFTER_START} of {instance.name} has failed: {redacted_tail(why, target)}"
 
 
-def _words(command: str, name: str, instance: Instance) -> list[str]:
+def _command_words(command: str, name: str, instance: Instance) -> list[str]:
+    """Split the user's command into words, and fill in `{name}` and `{address}`."""
     address = authority(instance.address, instance.port)
     return [each.replace("{name}", name).replace("{address}", address) for each in shlex.split(command)]
 
@@ -145,16 +172,18 @@ def last_words_of_the_dead(target: Target, component: str) -> Iterator[str]:
     for name, (its_component, server) in target.servers.items():
         with suppress(PlatformError):
             if its_component == component and not server.lifetime():
-                yield "; ".join(filter(None, (f"{name} is down", _last_words(server, target))))
+                yield "; ".join(filter(None, (f"{name} is down", _end_of_log(server, target))))
 
 
-def _run_here(server: HostedServer, instance: Instance) -> str:
+def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
     """Run the command on this machine with the user's environment; return why it has failed, or nothing."""
-    words, why = _words(server.entry[AFTER_START], server.short_name, instance), ""
+    words = _command_words(server.entry[AFTER_START], server.short_name, instance)
+    why = ""
 
     def ended() -> bool:
+        """Run the command once. Return False if it is worth another try, which is only so after a bad exit code."""
         nonlocal why
-        with tempfile.TemporaryFile() as output:  # a child that stays would keep a pipe open
+        with tempfile.TemporaryFile() as output:  # no pipe, which a background child would keep open
             try:
                 code = subprocess.call(
                     words,
@@ -181,7 +210,8 @@ def _run_here(server: HostedServer, instance: Instance) -> str:
     return why
 
 
-def _last_words(server: HostedServer, target: HostsTarget) -> str:
+def _end_of_log(server: HostedServer, target: HostsTarget) -> str:
+    """Return a sentence with the server's last output; empty if its host cannot provide that."""
     with suppress(PlatformError):
         if output := server.shell.run("if has last_output; then last_output; fi"):
             return f"its last output was: {redacted_tail(output, target)}"
@@ -191,14 +221,17 @@ def _last_words(server: HostedServer, target: HostsTarget) -> str:
 def redacted_tail(output: str, target: FileTarget) -> str:
     """Return the end of a program's output without the accounts' secrets, and without anything that may be a key."""
     for secret in sorted(_secrets(target), key=len, reverse=True):
-        output = output.replace(secret, LEFT_OUT) if len(secret) >= SHORTEST else output
+        if len(secret) >= SHORTEST:
+            output = output.replace(secret, LEFT_OUT)
     return last_words(KEY.sub(LEFT_OUT, without_secrets(output)))
 
 
 def _secrets(target: FileTarget) -> Iterable[str]:
-    secrets = [
-        word for name, value in environment.of_caller().items() if KEY_VARIABLE.search(name) for word in value.split()
-    ]
+    """Return the secrets of the user's environment and of the accounts, and each single line of them."""
+    secrets = []
+    for name, value in environment.of_caller().items():
+        if KEY_VARIABLE.search(name):
+            secrets += value.split()
     with suppress(PlatformError, OSError):  # the accounts may be in the container that is down
         secrets += [service.value(name) for service in target.services().values() for name in service.files]
     return [*secrets, *(line for secret in secrets for line in secret.splitlines())]

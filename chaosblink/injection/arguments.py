@@ -29,8 +29,10 @@ from chaosblink.system.schemas import did_you_mean
 
 OURS = "chaosblink."
 """Prefix of the modules whose functions are checked."""
-ABOVE_ZERO, NOT_NEGATIVE = ("ttl", "times"), ("within",)
-"""The arguments that must be above zero, and those that must not be negative."""
+ABOVE_ZERO = ("ttl", "times")
+"""The arguments that must be above zero."""
+NOT_NEGATIVE = ("within",)
+"""The arguments that must not be negative."""
 TIMEOUT = ("timeout",)
 LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
 """Arguments whose limits the class of a fault checks when it is created."""
@@ -45,7 +47,8 @@ def add_activities(module: dict[str, Any], group: str) -> None:
     module["__all__"] = sorted(name for name in own if not name.startswith("_"))
     for plugin in plugins.every(group).values():
         added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
-        module.update(added, __all__=sorted([*module["__all__"], *added]))
+        module.update(added)
+        module["__all__"] = sorted([*module["__all__"], *added])
 
 
 def convert_calls(module: dict[str, Any]) -> None:
@@ -54,6 +57,8 @@ def convert_calls(module: dict[str, Any]) -> None:
 
 
 def _converting(function: Callable[..., Any], module: str) -> Callable[..., Any]:
+    """Wrap a function so that it converts its arguments, and appears to be defined in `module`."""
+
     @functools.wraps(function)
     def call(*positional: Any, **named: Any) -> Any:
         bound = _signature(function).bind(*positional, **named)
@@ -73,10 +78,13 @@ def _signature(function: Callable[..., Any]) -> inspect.Signature:
 
 
 def converted(function: Callable[..., Any], values: dict[str, Any]) -> dict[str, Any]:
-    """Return those arguments that the function has, each with its type; PlatformError for a doubtful one."""
+    """Convert the values that the function takes to its parameters' types; PlatformError if one does not fit."""
     typed = {}
     for name, parameter in _signature(function).parameters.items():
-        if name not in values or (values[name] is None and parameter.default in (None, False, "")):
+        if name not in values:
+            continue
+        may_be_none = parameter.default in (None, False, "")
+        if values[name] is None and may_be_none:
             continue
         try:
             typed[name] = _as_type(parameter.annotation, name, values[name])
@@ -87,14 +95,13 @@ def converted(function: Callable[..., Any], values: dict[str, Any]) -> dict[str,
 
 def _as_type(annotation: Any, name: str, value: Any) -> Any:
     """Return a value as this type; ValueError names what the type takes."""
-    origin, inner = (
-        get_origin(annotation) or annotation,
-        [each for each in get_args(annotation) if each is not NoneType],
-    )
-    if origin in (Union, UnionType):
+    origin = get_origin(annotation) or annotation  # `list` for `list[int]`
+    inner = [each for each in get_args(annotation) if each is not NoneType]  # `[int]` for `list[int]`
+    if origin in (Union, UnionType):  # only `X | None` says which type is meant
         return _as_type(inner[0], name, value) if len(inner) == 1 and value is not None else value
     if origin is Literal:
-        if str(value) not in (choices := {str(each): each for each in inner}):
+        choices = {str(each): each for each in inner}
+        if str(value) not in choices:
             raise ValueError(" or ".join(choices))
         return choices[str(value)]
     if origin is list and inner:
@@ -112,13 +119,18 @@ def _as_type(annotation: Any, name: str, value: Any) -> Any:
         return str(value).lower() if isinstance(value, bool) else str(value)
     if annotation is bool:
         return scalars.switch(value)
-    return _number(name, value, whole=annotation is int) if annotation in (int, float) else value
+    if annotation in (int, float):
+        return _as_number(name, value, whole=annotation is int)
+    return value
 
 
-def _number(name: str, value: Any, whole: bool) -> float:
-    last = name.rpartition("_")[2]
-    if last in ("ttl", "within", "seconds", "s", "ms"):
-        number = (scalars.whole_duration if whole else scalars.duration)(value, "ms" if last == "ms" else "s")
+def _as_number(name: str, value: Any, whole: bool) -> float:
+    """Return the argument `name` as a number. A duration may have a unit, as in `2m`, and a percentage its sign."""
+    last_word = name.rpartition("_")[2]
+    is_duration = last_word in ("ttl", "within", "seconds", "s", "ms")
+    if is_duration:
+        unit = "ms" if last_word == "ms" else "s"
+        number = scalars.whole_duration(value, unit) if whole else scalars.duration(value, unit)
     else:
         text = str(value).removesuffix("%") if name == "percent" else value
         number = scalars.whole(text) if whole else scalars.number(text)
@@ -132,11 +144,13 @@ def _number(name: str, value: Any, whole: bool) -> float:
 def prepare(experiment: dict[str, Any], configuration: dict[str, Any], later: Collection[str] = ()) -> None:
     """Convert an experiment's pauses, timeouts and arguments in place; PlatformError for a step that cannot succeed.
 
-    `later` are the names of secrets, and of settings that have no value yet.
+    `configuration` has the values of references such as `${name}`. `later` names those that get a value only when the
+    experiment runs, as its secrets do. An argument with such a reference is not checked here.
     """
-    secrets = [
-        name for group in (experiment.get("secrets") or {}).values() if isinstance(group, dict) for name in group
-    ]
+    secrets: list[str] = []
+    for group in (experiment.get("secrets") or {}).values():
+        if isinstance(group, dict):
+            secrets.extend(group)
     later = {*later, *secrets} - set(configuration)
     for step in _steps(experiment):
         provider = step.get("provider") or {}
@@ -178,58 +192,67 @@ def _convert_times(
     """Replace the durations under these keys with seconds."""
     times = {key: mapping[key] for key in keys if isinstance(mapping.get(key), str | int | float)}
     for key, value in _with_references_replaced(times, configuration, later).items():
-        mapping[key] = _time(key, value)
+        mapping[key] = _seconds(key, value)
 
 
-def _time(name: str, value: Any) -> float:
+def _seconds(name: str, value: Any) -> float:
     try:
-        return _number("within", value, whole=False)
+        return _as_number("within", value, whole=False)  # `within` has the same rules: seconds, and not negative
     except ValueError as wanted:
-        raise PlatformError(
-            f"{name if name == 'timeout' else f'the pause {name} it'} takes {wanted}, not {value!r}"
-        ) from None
+        what = name if name == "timeout" else f"the pause {name} it"  # `name` is "before" or "after"
+        raise PlatformError(f"{what} takes {wanted}, not {value!r}") from None
 
 
 def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> None:
+    """Check a step's call of one of our functions, and replace its numeric arguments with their converted values."""
     try:
         function = getattr(importlib.import_module(provider["module"]), provider["func"])
     except (ImportError, AttributeError):
-        return  # the toolkit's validation names it
+        return  # Chaos Toolkit's own validation reports an unknown function
     passed = provider.get("arguments") or {}
     typed = converted(function, _with_references_replaced(passed, configuration, later))
     passed.update({name: value for name, value in typed.items() if isinstance(value, int | float)})
-    if why := _impossible(provider["func"].replace("_", "-"), typed):
+    if why := _why_impossible(provider["func"].replace("_", "-"), typed):
         raise PlatformError(why)
 
 
-def _impossible(fault: str, passed: dict[str, Any]) -> str:
-    """Return why a call fails on every platform; empty if it may succeed. PlatformError for a value out of range."""
+def _why_impossible(activity: str, passed: dict[str, Any]) -> str:
+    """Return why a call fails on every platform; empty if it may succeed. PlatformError for a value out of range.
+
+    `activity` is the action's or probe's name with dashes. An action that injects a fault has that fault's name.
+    """
     limited = {name: passed[name] for name in LIMITED if name in passed}
-    if limited and faults.needs(fault) in (Needs.PROCESSES, Needs.NAMESPACES):
-        faults.of(fault, None, **limited)
-    for name in [*passed.get("components", ()), *([passed["component"]] if "component" in passed else ())]:
+    if limited and faults.needs(activity) in (Needs.PROCESSES, Needs.NAMESPACES):
+        faults.of(activity, target=None, **limited)  # created only so that it checks its arguments
+    named_components = list(passed.get("components", ()))
+    if "component" in passed:
+        named_components.append(passed["component"])
+    for name in named_components:
         if name not in components.KNOWN:
             hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
             return f"no component {name!r}{hint}"
-        if fault == "becomes-led" and not components.KNOWN[name].leading:
+        if activity == "becomes-led" and not components.KNOWN[name].leading:
             return f"{name} has no leader"
-    return _impossible_victim(fault, passed.get("victim", ""))
+    return _why_no_victim(activity, passed.get("victim", ""))
 
 
-def _impossible_victim(fault: str, victim: str) -> str:
-    """Return why a selector such as `vault/leader` can never match; empty if it may."""
+def _why_no_victim(activity: str, victim: str) -> str:
+    """Return why a selector such as `vault/leader` can never match; empty if it may.
+
+    A component with sets is sharded, and each set has its own leader. `leading` is the name of the leader's role.
+    """
     parts = selectors.PATTERN.fullmatch(victim)
     if not parts or not (server_class := components.KNOWN.get(parts["component"])):
         return ""
-    if parts["set"] and not (server_class.has_sets and int(parts["set"])):
-        return f"{victim}: {'sets are counted from 1' if server_class.has_sets else f'{server_class.name} has no sets'}"
-    if (
-        parts["role"] == server_class.leading
-        and int(parts["count"] or 1) > 1
-        and (parts["set"] or not server_class.has_sets)
-    ):
+    if parts["set"] and not server_class.has_sets:
+        return f"{victim}: {server_class.name} has no sets"
+    if parts["set"] and int(parts["set"]) == 0:
+        return f"{victim}: sets are counted from 1"
+    selects_leader = parts["role"] == server_class.leading
+    has_one_leader = parts["set"] or not server_class.has_sets
+    if selects_leader and int(parts["count"] or 1) > 1 and has_one_leader:
         return f"{victim}: there is only one {server_class.leading}"
-    if fault == "switchover" and parts["role"] != server_class.leading:
+    if activity == "switchover" and not selects_leader:
         leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
         return f"{victim} cannot hand over; choose from {leaders}"
     return ""

@@ -1,7 +1,8 @@
-"""The failover of a managed service, of which only the endpoint (its address) is within reach.
+"""The fault `failover` of a managed service, such as a cloud database, of which we can reach only the endpoint.
 
-The user's command or the user starts it, and the fault is proven when another server answers at the endpoint. It is
-dated from the command's start, because a provider may act at any moment after that.
+The service's entry in the user's platform file may name a command that starts the failover. Without one, the user is
+asked to start it by hand. The fault is proven when another server answers at the endpoint. It is dated from the
+command's start, because a provider may act at any moment after that.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 300
 """Seconds for the effect to show and the command to end, unless the entry has `failover_within`."""
-ASK_EVERY_S = 0.25
-"""Each question opens a connection, so that it reaches the server to which the endpoint leads now."""
+POLL_S = 0.25
+"""Seconds between two polls. Each opens a new connection, so it reaches the server that is behind the endpoint now."""
 
 
 class Failover(LeaderChange):
@@ -38,88 +39,101 @@ class Failover(LeaderChange):
         self._target = target
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
-        """Return the selected endpoint; the journal gets its leader and the command."""
+        """Return the selected endpoint as the only victim. Its `place` has what `inject` needs, and no process."""
         [endpoint] = resolve(self._target, selector, seed)
         entry = self._target.server(endpoint).entry
         leader = only_leader(components.of(self._target, endpoint.component), endpoint)
         place = {"component": endpoint.component, "leader": leader, "entry": entry}
-        return [Victim(endpoint.name, 0, 0.0, {}, place)]
+        return [Victim(instance=endpoint.name, pid=0, started=0.0, processes={}, place=place)]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Return once another server leads and the command has ended, or the endpoint has been down for too long."""
         [victim] = victims
-        component, entry = victim.place["component"], victim.place["entry"]
-        within = scalars.whole_duration(entry.get(FAILOVER_WITHIN, WITHIN_S))
+        component = victim.place["component"]
+        entry = victim.place["entry"]
+        within_s = scalars.whole_duration(entry.get(FAILOVER_WITHIN, WITHIN_S))
         [endpoint] = self._target.instances(component)
-        watch = _Watch(components.of(self._target, component), endpoint, victim.place["leader"])
-        if FAILOVER in entry:
-            _run(shlex.split(entry[FAILOVER]), entry["directory"], watch, within)
+        watch = _LeaderWatch(components.of(self._target, component), endpoint, old_leader=victim.place["leader"])
+        has_command = FAILOVER in entry
+        if has_command:
+            _run_command(shlex.split(entry[FAILOVER]), entry["directory"], watch, within_s)
         else:
-            mark("mark", {"text": f"start the failover of {entry[ENDPOINT]} now, within {within} s", TO_USER: True})
-            with suppress(Timeout):
-                until(watch.sees_successor, within, "another server leads", every=ASK_EVERY_S)
-        evidence = watch.evidence(within, scalars.whole_duration(self._target.parts[component].back_within))
+            request = f"start the failover of {entry[ENDPOINT]} now, within {within_s} s"
+            mark("mark", {"text": request, TO_USER: True})  # the run prints this at once
+            with suppress(Timeout):  # `evidence` decides what a timeout means
+                until(watch.sees_successor, within_s, "another server leads", every=POLL_S)
+        allowed_outage_s = scalars.whole_duration(self._target.parts[component].back_within)
+        evidence = watch.evidence(within_s, allowed_outage_s)
         proof = {
             ENDPOINT: entry[ENDPOINT],
             "signalled": watch.began,
             "last_answer": watch.last_answer,
             "victims": [{"instance": victim.instance, **evidence}],
-            "bracket": bracket(watch.began, watch.last_question),
+            "bracket": bracket(watch.began, watch.last_poll),
         }
-        return Effect(FAILOVER, victims, watch.began, proof)
+        return Effect(FAILOVER, victims, t0=watch.began, proof=proof)
 
 
-class _Watch:
+class _LeaderWatch:
     """Asks which server leads behind an endpoint, until it is another one. Times are in ns."""
 
-    def __init__(self, servers: components.Server, endpoint: Instance, leader: str) -> None:
-        self._servers, self._endpoint, self._old, self._new = servers, endpoint, leader, ""
-        self.began = self.last_question = time.monotonic_ns()
+    def __init__(self, component: components.Server, endpoint: Instance, old_leader: str) -> None:
+        self._component = component
+        self._endpoint = endpoint
+        self._old_leader = old_leader
+        self._new_leader = ""
+        self.began = time.monotonic_ns()
+        self.last_poll = self.began
         self.last_answer = self.began
         """When the old leader was last seen to lead."""
 
     def sees_successor(self) -> bool:
         """Ask once more, and return whether another server has answered as the leader."""
-        if not self._new:
-            leader = self._leader()
-            self.last_question = time.monotonic_ns()
-            if leader == self._old:
-                self.last_answer = self.last_question
+        if not self._new_leader:
+            leader = self._current_leader()
+            self.last_poll = time.monotonic_ns()
+            if leader == self._old_leader:
+                self.last_answer = self.last_poll
             else:
-                self._new = leader
-        return bool(self._new)
+                self._new_leader = leader  # stays empty while no server leads
+        return bool(self._new_leader)
 
-    def evidence(self, within: int, back_within: int) -> dict[str, object]:
-        """Return what shows the effect; FaultError if nothing does.
+    def evidence(self, waited_s: int, allowed_outage_s: int) -> dict[str, object]:
+        """Return what shows that the failover had an effect; FaultError if nothing does.
 
-        An outage that is longer than allowed is an effect too, so that a failover which never ends breaks its promise.
+        An outage that is longer than allowed counts as an effect. A failover that never ends thus fails the
+        experiment, instead of passing for a fault that could not be injected.
         """
-        if self._new:
-            return {"old_leader": self._old, "new_leader": self._new}
-        if self.last_question - self.last_answer > back_within * 1e9:
-            return {"old_leader": self._old, "no_leader_since": self.last_answer}
-        remedy = f"if the failover takes longer, raise {self._servers.name}.{FAILOVER_WITHIN}"
-        raise FaultError(f"no effect showed, because no other server answered within {within} s; {remedy}")
+        if self._new_leader:
+            return {"old_leader": self._old_leader, "new_leader": self._new_leader}
+        outage_ns = self.last_poll - self.last_answer
+        if outage_ns > allowed_outage_s * 1e9:
+            return {"old_leader": self._old_leader, "no_leader_since": self.last_answer}
+        remedy = f"if the failover takes longer, raise {self._component.name}.{FAILOVER_WITHIN}"
+        raise FaultError(f"no effect showed, because no other server answered within {waited_s} s; {remedy}")
 
-    def _leader(self) -> str:
+    def _current_leader(self) -> str:
+        """Return the identity of the server behind the endpoint; empty if it does not answer, or does not lead."""
         try:
-            answer = self._servers.identified(self._endpoint)
+            answer = self._component.identified(self._endpoint)
         except Exception:  # client libraries raise their own types during an outage
             return ""
-        return answer.identity if answer.role == self._servers.leading else ""
+        return answer.identity if answer.role == self._component.leading else ""
 
 
-def _run(words: list[str], directory: str, watch: _Watch, within: int) -> None:
-    """Run the user's command with the user's environment, and watch the endpoint: some commands await the failover.
+def _run_command(words: list[str], directory: str, watch: _LeaderWatch, within_s: int) -> None:
+    """Run the user's command, and wait until it has failed, or has succeeded and another server leads.
 
-    Nothing ends it, not even Ctrl-C: half a failover could leave the service without a leader.
+    The endpoint is polled meanwhile, because some commands return only after the failover. We never end the command,
+    not even on Ctrl-C: half a failover could leave the service without a leader.
     """
 
     def done() -> bool:
-        replaced, code = watch.sees_successor(), process.poll()
-        return code is not None and (replaced or code != 0)
+        has_successor = watch.sees_successor()
+        exit_code = process.poll()
+        return exit_code is not None and (has_successor or exit_code != 0)
 
-    with tempfile.TemporaryFile() as output:  # a pipe would break when the run ends
+    with tempfile.TemporaryFile() as output:  # no pipe, which would break if the command outlives this process
         try:
             process = subprocess.Popen(
                 words,
@@ -133,11 +147,12 @@ def _run(words: list[str], directory: str, watch: _Watch, within: int) -> None:
         except OSError as error:
             raise FaultError(f"{words[0]} cannot be started: {error.strerror}") from None
         with suppress(Timeout):
-            until(done, within, "another server leads", every=ASK_EVERY_S)
-        if code := process.poll():
+            until(done, within_s, "another server leads", every=POLL_S)
+        code = process.poll()
+        if code:
             output.seek(0)
             message = last_words(output.read().decode(errors="replace"))
             raise FaultError(f"the command ended with exit code {code}" + (f": {message}" if message else ""))
     if code is None:
         remedy = f"let it end, and raise {FAILOVER_WITHIN}"
-        raise FaultError(f"the command still runs after {within} s (pid {process.pid}); {remedy}")
+        raise FaultError(f"the command still runs after {within_s} s (pid {process.pid}); {remedy}")

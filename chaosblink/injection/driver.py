@@ -1,7 +1,8 @@
 """Undoes the faults in the journal, and proves that nothing of them remains.
 
 The run, `chaosblink rollback` and the guardian (which takes over if the run dies) all use these functions. The journal
-has one file for each fault. A fault's residue or traces are what remains of it, as lines for the user.
+has one file (an entry) for each fault, which is open until the fault is proven undone. A fault's residue or traces are
+what remains of it, as lines for the user. `mark` adds an event to the timeline of the running experiment.
 """
 
 from __future__ import annotations
@@ -31,9 +32,9 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
 
 
 HEAL_S = 30.0
-"""An instance runs again within this time. The round, not the fault, waits for redundancy."""
+"""Seconds in which the traces of a reverted fault must vanish. The victims need only run, not be back in service."""
 _PODS_TAKE_LONGER = 4
-"""A pod must be scheduled and run its init containers first, and after a node's fault many do so at once."""
+"""The factor on HEAL_S for pods. They must be scheduled and run their init containers, often many at once."""
 
 
 def undo(target: Platform, entry_file: Path) -> str:
@@ -47,8 +48,12 @@ def undo(target: Platform, entry_file: Path) -> str:
             return f"{entry.title}: was already undone"
         notes: list[str] = []
         remains = _revert(target, entry, notes)
-        mark("fault", entry.label("residue" if remains else "healed") | ({"left": remains} if remains else {}))
-        journal.update(entry_file, status="failed" if remains else "reverted", why="; ".join(remains or notes))
+        if remains:
+            mark("fault", entry.label("residue") | {"left": remains})
+            journal.update(entry_file, status="failed", why="; ".join(remains))
+        else:
+            mark("fault", entry.label("healed"))
+            journal.update(entry_file, status="reverted", why="; ".join(notes))
     if remains:
         raise FaultError(f"{entry.title}: something is left: {'; '.join(remains)}")
     return "; ".join([f"{entry.title}: undone, nothing is left", *notes])
@@ -61,29 +66,37 @@ def end_hold(target: Platform, entry_file: Path) -> None:
     """
     entry = journal.load(entry_file)
     with suppress(PlatformError):
-        if hasattr(fault := of(target, entry.fault, entry.arguments, entry.ttl), "end_hold"):
+        fault = of(target, entry.fault, entry.arguments, entry.ttl)
+        if hasattr(fault, "end_hold"):
             fault.end_hold(entry.victims)
 
 
 def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[str]:
-    """Return what is left of the fault, and add to `notes` what the user should know about its victims."""
+    """Revert a fault, wait until its traces are gone, and return those that remain.
+
+    This adds to `notes` what the user should know about the victims, such as a restart after a full disk.
+    """
     try:
         fault = of(target, entry.fault, entry.arguments, entry.ttl)
-        ended = None
+        ended_at = None  # now
         if traits.of(entry.fault).disk and hasattr(fault, "restore"):
-            from chaosblink.injection.prompting import prompted  # a guardian that sleeps needs no components
+            # `restore` also waits for the servers to recover, so it says when the fault itself ended. `prompted` makes
+            # them write meanwhile. It is imported late to keep a waiting guardian small, like `after_undo` below.
+            from chaosblink.injection.prompting import prompted
 
             with prompted(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
-                ended, notes[:] = fault.restore(entry.effect())
+                ended_at, recovery_notes = fault.restore(entry.effect())
+                notes.extend(recovery_notes)
         else:
             fault.revert(entry.effect())
-        mark("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended)
+        mark("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended_at)
         for note in notes:
             mark("mark", {"text": note, journal.TO_USER: True})
         within = HEAL_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
         until(lambda: not fault.residue(entry.victims), within, f"nothing is left of {entry.id}")
-        if isinstance(target, Target) and target.parts:
-            from chaosblink.injection.after_start import after_undo  # a guardian that sleeps needs no platform file
+        has_platform_file = isinstance(target, Target) and target.parts
+        if has_platform_file:  # which may name a command for restarted servers
+            from chaosblink.injection.after_start import after_undo
 
             after_undo(target, entry)
     except (PlatformError, Timeout) as error:
@@ -108,7 +121,7 @@ def rollback(target: Target, selector: str = "") -> list[str]:
 def undo_all(target: Platform, selector: str = "") -> list[str]:
     """Undo every open fault, newest first; one line each. FaultError when anything is left of any.
 
-    All are tried before the error is raised. With `selector` only those that were injected by it.
+    All are tried before the error is raised. A `selector`, such as `vault/leader`, limits this to its faults.
     """
     done, remains = [], []
     for entry_file in reversed(journal.open_faults(target)):

@@ -1,6 +1,7 @@
 """Notices a freeze or a network fault that something else has ended, such as a reload of the firewall.
 
-The round's timeline gets an event `lapsed` for such a fault, because the round has then tested less than it should.
+A round (one execution of an experiment) has then tested less than it should, so its timeline gets an event `lapsed`.
+The faults are read from the journal, their record on disk. A selector such as `vault/leader` names their victims.
 """
 
 from __future__ import annotations
@@ -18,10 +19,11 @@ from chaosblink.recording import traits
 def record(target: Target, selector: str = "") -> None:
     """Mark the open faults that no longer hold. Call this just before their undo, with the same `selector`."""
     for entry in map(journal.load, journal.open_faults(target)):
-        must_last = {"pause", "isolate"} & {*traits.of(entry.fault).builds_on}
-        if not must_last or entry.status != "injected" or selector not in ("", entry.selector):
+        is_freeze_or_network_fault = {"pause", "isolate"} & {*traits.of(entry.fault).builds_on}
+        is_selected = selector in ("", entry.selector)
+        if not (is_freeze_or_network_fault and entry.status == "injected" and is_selected):
             continue
-        with suppress(PlatformError):  # the undo reports a place that does not answer
+        with suppress(PlatformError):  # if a host or an agent does not answer, the undo reports that
             fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
             if escaped := [each.instance for each in entry.victims if _has_escaped(target, fault, each)]:
                 journal.mark("fault", entry.label("lapsed") | {"victims": escaped})
@@ -33,6 +35,8 @@ def _has_escaped(target: Target, fault: Fault, victim: Victim) -> bool:
     if still_in_place:
         return False
     with suppress(PlatformError):  # it is down
-        selectors = [name_of(each) for each in target.instances() if each.name == victim.instance]
-        return any(now.life == victim.life for each in selectors for now in victims_of(fault, target, each))
+        selectors = [name_of(instance) for instance in target.instances() if instance.name == victim.instance]
+        for selector in selectors:
+            if any(current.life == victim.life for current in victims_of(fault, target, selector)):
+                return True  # it still has the same main process
     return False

@@ -1,9 +1,14 @@
 """The guardian undoes expired faults, and all faults of a run that has gone silent.
 
-It is a separate process next to a local run, part of the agent on a node, and the second container in a run's pod.
-After a run with a platform file, it also removes that run's secrets from the state folder.
+It runs in four ways:
 
-The faults are read from the journal, which has one file for each. A fault expires when its time to live has ended.
+- `arm` and `watch`: as a detached process next to a run, for one fault.
+- `Guardian`: inside our agent on each Kubernetes node.
+- `outlive_the_run`: as the second container of a run's pod.
+- `removing_secrets`: after a run on the user's own servers, to remove that run's secrets from the state folder.
+
+The faults are read from the journal, which has one file (an entry) for each. An entry is open until its fault is
+undone. A fault is due when its time to live has ended, or the process that injected it is gone.
 """
 
 from __future__ import annotations
@@ -41,10 +46,10 @@ AGAIN_S = 5.0
 TRIES_S = 120.0
 """How long a guardian keeps trying after the fault has expired."""
 POD_S = 80.0
-"""Less than a pod's grace period, after which its second container is killed too."""
+"""Seconds that the second container has for the undo; less than the pod's grace period, after which it is killed."""
 AFTER_RUN = "--after-run"
 """The argument that makes the guardian remove a run's secrets."""
-_UNLESS_TOLD = 'read -r _ || exec "$@"'
+_EXEC_UNLESS_CANCELLED = 'read -r _ || exec "$@"'
 """Runs its arguments if its input closes without a line. A sleeping shell costs far less than a sleeping Python."""
 
 
@@ -55,12 +60,15 @@ class Guardian:
     """A run contacts its agents every 3 s. They undo its faults after this many seconds of silence."""
 
     def __init__(self, state: Path, opened: Callable[[], Platform], heard: float = -CONTACT_S) -> None:
-        """`opened` is called only when something must be undone, because a cluster's client costs CPU and memory.
+        """Guard the journal. `opened` returns the platform, and is called only for an undo, because it is costly.
 
-        `heard` is the last sign of life from the run (`time.monotonic()`); infinite if only the journal decides.
+        `heard` is the time of the run's last sign of life (`time.monotonic()`). By default the run counts as silent
+        from the start, and with infinity it never does.
         """
-        self.state, self._opened, self._heard = state, opened, heard
-        self._tried: dict[Path, float] = {}
+        self.state = state
+        self._open_platform = opened
+        self._heard = heard
+        self._last_tried: dict[Path, float] = {}
 
     def heard(self) -> None:
         """Record a sign of life from the run."""
@@ -71,16 +79,21 @@ class Guardian:
         lines = []
         silent = time.monotonic() - self._heard > self.CONTACT_S
         due = [entry_file for entry_file in journal.open_faults(self) if silent or journal.load(entry_file).due]
-        due = [entry_file for entry_file in due if time.monotonic() - self._tried.get(entry_file, -math.inf) >= AGAIN_S]
-        for entry_file in due[1:]:  # no server stays held down while the guardian waits for another one's restart
+        due = [
+            entry_file
+            for entry_file in due
+            if time.monotonic() - self._last_tried.get(entry_file, -math.inf) >= AGAIN_S
+        ]
+        # Each undo waits for its victims to restart. Release the later faults' victims first, so that they start too.
+        for entry_file in due[1:]:
             with suppress(PlatformError):
-                end_hold(self._opened(), entry_file)
+                end_hold(self._open_platform(), entry_file)
         for entry_file in due:
             try:
-                lines.append(undo(self._opened(), entry_file))
+                lines.append(undo(self._open_platform(), entry_file))
             except PlatformError as error:
                 lines.append(f"not undone: {error}")
-            self._tried[entry_file] = time.monotonic()
+            self._last_tried[entry_file] = time.monotonic()
         return lines
 
     def forget(self) -> None:
@@ -110,7 +123,7 @@ def arm(entry_file: Path, program: tuple[str, ...] = ()) -> None:
         armed = bool(ready) and answer.readline() == ARMED
     if not armed:
         process.kill()
-    process.wait()
+    process.wait()  # returns at once, because the guardian is a fork of this child
     if not armed:
         raise FaultError(f"the guardian did not arm itself; see {entry_file.with_suffix('.log')}")
 
@@ -119,10 +132,12 @@ def watch(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> 
     """Detach, print `armed`, and undo what is due until this fault is closed or its platform is gone."""
     entry = journal.load(entry_file)
     if os.fork():
-        os._exit(0)
+        os._exit(0)  # the parent ends, and the child guards
     os.write(1, ARMED)
-    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
-    guardian = Guardian(entry_file.parent.parent, lambda: (opened or open_target)(entry.platform), heard=float("inf"))
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # `arm` closes the pipe after that line
+    open_platform = opened or open_target
+    state = entry_file.parent.parent
+    guardian = Guardian(state, lambda: open_platform(entry.platform), heard=math.inf)
 
     def over() -> bool:
         for line in guardian.undo_due():
@@ -136,10 +151,19 @@ def watch(entry_file: Path, opened: Callable[[str], Platform] | None = None) -> 
 def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
     """Remove a run's folders with secrets after the block, even if this process is killed inside it.
 
-    While a fault is open, its guardian needs them. A process that outlives this one removes them afterwards.
+    While a fault is open, its guardian needs the secrets. A process that outlives this one then removes them later.
     """
     waiting = subprocess.Popen(
-        ["sh", "-c", _UNLESS_TOLD, "chaosblink-guardian", *PROGRAM, AFTER_RUN, str(state), *map(str, folders)],
+        [
+            "sh",
+            "-c",
+            _EXEC_UNLESS_CANCELLED,
+            "chaosblink-guardian",
+            *PROGRAM,
+            AFTER_RUN,
+            str(state),
+            *map(str, folders),
+        ],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
@@ -150,16 +174,16 @@ def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
     try:
         yield
     finally:
-        if _open_for_s(state):
-            waiting.stdin.close()
+        if _undo_time_left_s(state):
+            waiting.stdin.close()  # the shell now starts the guardian, as it does if this process dies
         else:
             _remove_unless_held(state, folders)
-            waiting.communicate(b"\n")
+            waiting.communicate(b"\n")  # the line cancels the shell
 
 
-def _open_for_s(state: Path) -> float:
+def _undo_time_left_s(state: Path) -> float:
     """Return for how many seconds a guardian may still try to undo a fault; 0 if none is open."""
-    with suppress(FaultError, OSError):  # no guardian can read it either
+    with suppress(FaultError, OSError):  # if we cannot read the journal, no guardian can
         faults = journal.open_faults(SimpleNamespace(state=state))
         return max((journal.load(entry_file).left + TRIES_S for entry_file in faults), default=0)
     return 0
@@ -176,7 +200,7 @@ def _remove_unless_held(state: Path, folders: Iterable[Path]) -> None:
 def _after_run(state: Path, *folders: Path) -> None:
     """Wait until the faults of a run that has ended are undone or given up, and remove its folders."""
     with suppress(Timeout):
-        until(lambda: not _open_for_s(state), _open_for_s(state), "every fault is undone", every=1.0)
+        until(lambda: not _undo_time_left_s(state), _undo_time_left_s(state), "every fault is undone", every=1.0)
     _remove_unless_held(state, folders)
 
 
@@ -185,21 +209,25 @@ def outlive_the_run() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
     print("waiting for the run to end", flush=True)
     signal.sigwait({signal.SIGTERM})
-    undone = until(lambda: undo_all(open_target()) or ["no fault was left"], POD_S, "every fault is undone", every=2.0)
+
+    def undo_everything() -> list[str]:
+        return undo_all(open_target()) or ["no fault was left"]
+
+    undone = until(undo_everything, POD_S, "every fault is undone", every=2.0)  # repeats it after an error
     print("\n".join(undone))
 
 
-def main(*entry: str, opened: Callable[[str], Platform] | None = None) -> int:
-    """Guard the fault of a journal entry; without an argument, act as the second container of a run's pod.
+def main(*arguments: str, opened: Callable[[str], Platform] | None = None) -> int:
+    """Run as `guardian ENTRY_FILE`, as `guardian --after-run STATE FOLDER...`, or in a run's pod without arguments.
 
     `opened` opens the entry's platform by its name, if `open_target` cannot.
     """
     terminal.hide_secrets()
     try:
-        if AFTER_RUN in entry:
-            _after_run(*map(Path, entry[1:]))
-        elif entry:
-            watch(Path(*entry), opened)
+        if AFTER_RUN in arguments:
+            _after_run(*map(Path, arguments[1:]))
+        elif arguments:
+            watch(Path(*arguments), opened)
         else:
             outlive_the_run()
     except (PlatformError, Timeout) as error:

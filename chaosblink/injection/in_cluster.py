@@ -1,8 +1,11 @@
 """Creates faults in a Kubernetes cluster, from the run's side.
 
 An agent is our privileged pod on each node. It injects the faults of processes and packets, which the run requests over
-HTTPS. All other faults use the API. An agent returns a proof (the evidence of the effect, as JSON) whose times are
-converted to the run's clock. t0 is the moment from which the outage is measured.
+HTTPS. All other faults use the API. A victim is a server with its current main process (its life), and its `place`
+names its pod and node. To hold a killed server is to keep the kubelet from restarting it.
+
+An agent returns a proof (the evidence of the effect, as JSON) and t0, the moment from which the outage is measured. Its
+clock differs from ours, so each time is known only within a bracket as wide as the request's time on the network.
 """
 
 from __future__ import annotations
@@ -31,11 +34,14 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.recording import traits
 from chaosblink.waiting import until
 
-GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
+GONE = ("first_gone_at", "gone_at", "frozen_at")
+DROPPED = ("cut", "first_drop_after", "first_drop_before")
 MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
 """Keys of a proof with a time of the agent's clock; `pids_gone_at` has one per process."""
-ASKING_S, INJECTING_S, UNDOING_S = 10.0, 60.0, 90.0
-"""Seconds for which the run waits for an agent's answer to a question, an injection and an undo."""
+ASKING_S = 10.0
+INJECTING_S = 60.0
+UNDOING_S = 90.0
+"""Seconds for which the run waits for an agent's answer to a query, an injection and an undo."""
 T = TypeVar("T")
 
 
@@ -43,14 +49,18 @@ class AgentFault:
     """A fault that agents inject."""
 
     def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
-        self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
+        self._target = target
+        self._name = name
+        self._ttl = ttl
+        self._arguments = arguments
         if name not in (supported := traits.of_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
-        self._fault = faults.of(self._name, target, **arguments)  # rejects what the agents would reject
+        self._fault = faults.of(self._name, target, **arguments)  # never injected here, but it checks the arguments
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
-        instances, victims = resolve(self._target, selector, seed), {}
+        instances = resolve(self._target, selector, seed)
+        victims = {}
         for node in sorted({instance.node for instance in instances}):
             if not node:
                 raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
@@ -62,14 +72,16 @@ class AgentFault:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
-        peers = self._peers(victims) if Leftover.PARTITION in getattr(self._fault, "leaves", ()) else {}
-        proxies = [] if self._arguments.get("clients", True) else self._proxies(victims)
+        is_partition = Leftover.PARTITION in getattr(self._fault, "leaves", ())
+        peers = self._peers(victims) if is_partition else {}  # the agents prove that these become unreachable
+        cuts_clients = self._arguments.get("clients", True)
+        proxies = [] if cuts_clients else self._proxy_addresses(victims)  # the partition spares these
 
         def inject_on_node(agent: Agent, its_victims: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
-            keep_contact(agent)
+            keep_contact(agent)  # an agent undoes the faults of a silent run
             details = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
-            return agent.ask(self._name, self._body(its_victims) | details, INJECTING_S)
+            return agent.ask(self._name, self._request_body(its_victims) | details, INJECTING_S)
 
         replies = self._each_node(victims, inject_on_node)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
@@ -82,9 +94,10 @@ class AgentFault:
 
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
-        held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
+        # Only an agent that has reported the server's container can hold it. Those of earlier releases do not.
+        held = [victim for victim in effect.victims if "server" in victim.place]
         stays_down = traits.holds_down(self._name, self._arguments)
-        escaped = self._restarted(held) if held and stays_down else []
+        escaped = self._end_hold(held) if held and stays_down else []
         self._ask_agents("undo", effect.victims, UNDOING_S)
         if escaped:
             raise FaultError(f"{self._name}: {', '.join(escaped)} restarted although it should stay down")
@@ -93,6 +106,7 @@ class AgentFault:
         """Have every agent undo a disk fault, and return what they say about the victims."""
         asked = time.monotonic_ns()
         replies = self._ask_agents("undo", effect.victims, 2 * UNDOING_S)
+        # An agent's line joins its notes with other text, so look for each note that there can be.
         reported = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
         possible = [note for victim in effect.victims for note in storage.notes(victim.instance, storage.NOTES)]
         return storage.Undone(asked, [note for note in possible if note in reported])
@@ -102,21 +116,21 @@ class AgentFault:
         replies = self._ask_agents("residue", victims, ASKING_S)
         return [line for reply in replies.values() for line in reply.result]
 
-    def _restarted(self, victims: list[Victim]) -> list[str]:
+    def _end_hold(self, victims: list[Victim]) -> list[str]:
         """End the hold and wait out the kubelet's back-off; return the victims that had restarted before."""
         replies = self._ask_agents("end-hold", victims, UNDOING_S)
         until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
         return [name for reply in replies.values() for name in reply.result]
 
     def _check_clients(self, victims: list[Victim]) -> None:
-        """Raise FaultError unless the run's clients meet a fault of the network as they should."""
+        """Let a fault of the network check its effect on the run's clients, which no agent can see."""
         if isinstance(self._fault, ServerFault) and self._fault.checks_clients:
             hit = {victim.instance for victim in victims}
             for each in self._target.instances():
                 if each.name in hit and each.address and each.port:
                     self._fault.check_clients(self._target, each)
 
-    def _proxies(self, victims: list[Victim]) -> list[str]:
+    def _proxy_addresses(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
         client_components = {component for component, part in self._target.parts.items() if part.is_client}
         if not client_components:
@@ -124,18 +138,21 @@ class AgentFault:
         instances = self._target.instances()
         victim_names = {victim.instance for victim in victims}
         client_components -= {each.component for each in instances if each.name in victim_names}
-        of_peers = {each.address for each in instances if each.component not in client_components}
-        return sorted({each.address for each in instances} - of_peers - {""})
+        server_addresses = {each.address for each in instances if each.component not in client_components}
+        all_addresses = {each.address for each in instances if each.address}
+        return sorted(all_addresses - server_addresses)
 
     def _peers(self, victims: list[Victim]) -> Places:
         """Return the other servers of the victims' components, except those in the victims' own pods."""
-        names, instances = {victim.instance for victim in victims}, self._target.instances()
-        hit = [each for each in instances if each.name in names]
-        components, excluded = {each.component for each in hit}, {"", *(each.address for each in hit)}
+        victim_names = {victim.instance for victim in victims}
+        instances = self._target.instances()
+        hit = [each for each in instances if each.name in victim_names]
+        components = {each.component for each in hit}
+        excluded = {"", *(each.address for each in hit)}  # a pod that is down has no address
         peers = [each for each in instances if each.component in components and each.address not in excluded]
         return {each.name: (each.address, each.port) for each in peers}
 
-    def _body(self, victims: list[Victim]) -> dict[str, Any]:
+    def _request_body(self, victims: list[Victim]) -> dict[str, Any]:
         return {"fault": self._name, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
@@ -145,7 +162,9 @@ class AgentFault:
 
     def _ask_agents(self, verb: str, victims: list[Victim], within: float) -> dict[str, Reply]:
         """Send each agent this request about its own victims."""
-        return self._each_node(victims, lambda agent, its_victims: agent.ask(verb, self._body(its_victims), within))
+        return self._each_node(
+            victims, lambda agent, its_victims: agent.ask(verb, self._request_body(its_victims), within)
+        )
 
     def _each_node(self, victims: list[Victim], ask: Callable[[Agent, list[Victim]], T]) -> dict[str, T]:
         """Call `ask` for all nodes at once, each with its agent and its victims, and return the results by node."""
@@ -158,7 +177,10 @@ class AgentFault:
 
 
 def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
-    """Return a proof with every time of the agent's clock replaced by the earliest possible time of ours."""
+    """Return a proof with every time of the agent's clock replaced by the earliest possible time of ours.
+
+    `moment` says that `value` lies below a key that holds times.
+    """
     if isinstance(value, dict):
         return {
             key: _on_our_clock(inner, reply, moment or key in MOMENTS or key == "pids_gone_at")
@@ -174,7 +196,9 @@ class ClusterDriver(faults.Driver):
 
     def refusal(self, name: str) -> str:
         needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.of_agents()
-        return super().refusal(name) or (f"{name} needs a local platform" if needs_local else "")
+        if why := super().refusal(name):
+            return why
+        return f"{name} needs a local platform" if needs_local else ""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == "switchover":
@@ -194,26 +218,31 @@ class HandOver(ByCommand, PodFault):
 
 
 class PodSwitchover:
-    """A switchover as the description says: by a signal from the node's agent, or by a command in the container."""
+    """A switchover by a signal from the node's agent, or by a command in the container, as `hand_over` is set."""
 
     def __init__(self, target: KubernetesTarget, ttl: float) -> None:
         self._target = target
-        self._by_signal, self._by_command = AgentFault(target, "switchover", ttl, {}), HandOver(target)
+        self._by_signal = AgentFault(target, "switchover", ttl, arguments={})
+        self._by_command = HandOver(target)
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the leader's processes for a signal, or its pod for a command."""
-        by_signal = way_to_hand_over(self._target, selector.partition("/")[0]) == SIGNAL
+        component, _, _ = selector.partition("/")
+        by_signal = way_to_hand_over(self._target, component) == SIGNAL
         return (self._by_signal if by_signal else self._by_command).victims(selector, seed)
 
     def inject(self, victims: list[Victim]) -> Effect:
-        return self._way(victims).inject(victims)
+        return self._chosen_fault(victims).inject(victims)
 
     def revert(self, effect: Effect) -> None:
-        self._way(effect.victims).revert(effect)
+        self._chosen_fault(effect.victims).revert(effect)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        return self._way(victims).residue(victims)
+        return self._chosen_fault(victims).residue(victims)
 
-    def _way(self, victims: list[Victim]) -> Fault:
-        """Return the way for which the victims were found, so that the journal is enough to undo the fault."""
+    def _chosen_fault(self, victims: list[Victim]) -> Fault:
+        """Return the fault that has found these victims. Only an agent records their processes.
+
+        The setting is not read again, so that the journal's record of the victims is enough for the undo.
+        """
         return self._by_signal if victims[0].processes else self._by_command

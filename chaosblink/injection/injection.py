@@ -2,6 +2,9 @@
 
 A selector such as `vault/leader` names the victims. The journal lets any process undo the fault, and the guardian is
 the process that does so if the run dies. A fault that cannot prove its effect is undone at once.
+
+`mark` adds an event to the timeline of the running experiment. `prompting` matters only for a full disk: it makes a
+server write, so that the server notices the fault.
 """
 
 from __future__ import annotations
@@ -22,7 +25,10 @@ from chaosblink.recording import traits as recording_traits
 from chaosblink.waiting import Timeout
 
 TTL_S = 180.0
-"""Longer than a round waits for full redundancy, so that reverting never helps a platform during a measurement."""
+"""The default time to live: seconds after which the guardian undoes a fault.
+
+It is longer than an experiment waits for full redundancy, so that the undo never helps during a measurement.
+"""
 
 
 def inject(
@@ -47,11 +53,12 @@ def inject(
         raise FaultError(f"{fault}: {error}") from None
     if why := prompting.refusal(target, fault, [victim.instance for victim in victims]):
         raise FaultError(why)
-    return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), guardian.arm)
+    entry = journal.plan(target, fault, arguments, selector, victims, ttl)
+    return carry_out(target, entry, arm=guardian.arm)
 
 
 def victims_of(fault: Fault, target: Any, selector: str, seed: int | None = None) -> list[Victim]:
-    """Return the selected instances' current lives, in order of name; PlatformError if one is down.
+    """Return the selected servers with their current processes, in order of name; PlatformError if one is down.
 
     A fault may have its own method `victims`; otherwise the target's driver finds them.
     """
@@ -72,7 +79,7 @@ def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None
             with prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(entry_file, status="injected", t0=effect.t0, proof=effect.proof)
-            mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)
+            mark("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)  # it took effect
     except (PlatformError, Timeout) as error:
         journal.update(entry_file, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, entry_file)})") from None

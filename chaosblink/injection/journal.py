@@ -68,6 +68,8 @@ class Entry:
 
     `expires` is seconds on this boot's clock (CLOCK_BOOTTIME, which also runs while the machine sleeps); `boot` tells
     one boot from another. `injector` is pid and start tick of the process that injects it; empty in old journals.
+    `t0` (ns) is its first effect, and `proof` the evidence. `why` has an error or the undo's notes, and `wall` is the
+    wall-clock time at which it was planned.
     """
 
     id: str
@@ -98,7 +100,7 @@ class Entry:
 
     @property
     def title(self) -> str:
-        """The fault and its victims: `kill of edge/any (edge-0)`; only names at a node driver."""
+        """The fault and its victims: `kill of edge/any (edge-0)`, or `kill of edge-0` without a selector."""
         names = ", ".join(victim.instance for victim in self.victims)
         return f"{self.fault} of {self.selector} ({names})" if self.selector else f"{self.fault} of {names}"
 
@@ -111,7 +113,9 @@ class Entry:
     def due(self) -> bool:
         """Whether a guardian must undo it: it has expired, or the process that injected it is gone."""
         pid, _, tick = self.injector.partition(" ")
-        return self.left <= 0 or (bool(pid) and str(processes.started(int(pid))) != tick)
+        if self.left <= 0:
+            return True
+        return bool(pid) and str(processes.started(int(pid))) != tick
 
     @property
     def left(self) -> float:
@@ -168,16 +172,18 @@ def save(entry_file: Path, entry: Entry) -> None:
 
     The file has no command and no secret. A private file beside it has those, for as long as the fault is open.
     """
-    content, private = asdict(entry), entry_file.with_suffix(_PRIVATE)
-    shown = content | {
+    content = asdict(entry)
+    private = entry_file.with_suffix(_PRIVATE)
+    redacted = content | {
         "arguments": redacted_values(entry.arguments),
-        "victims": [each | {"place": _without_commands(each["place"])} for each in content["victims"]],
+        "victims": [victim | {"place": _without_commands(victim["place"])} for victim in content["victims"]],
     }
-    hidden = {key: content[key] for key in shown if shown[key] != content[key]}
-    if hidden and entry.open:
-        _replace(private, json.dumps(hidden))
-    without_secrets = {key: json.loads(without_known(json.dumps(content[key]))) for key in ("why", "proof")}
-    _replace(entry_file, json.dumps(shown | without_secrets, indent=1))
+    originals = {key: content[key] for key in redacted if redacted[key] != content[key]}
+    if originals and entry.open:
+        _write_durably(private, json.dumps(originals))
+    for key in ("why", "proof"):  # these may quote a secret too, but no undo needs their originals
+        redacted[key] = json.loads(without_known(json.dumps(content[key])))
+    _write_durably(entry_file, json.dumps(redacted, indent=1))
     if not entry.open:
         private.unlink(missing_ok=True)
 
@@ -189,9 +195,10 @@ def _without_commands(place: dict[str, Any]) -> dict[str, Any]:
     return place | {"entry": redacted_values(entry) | commands} if entry else place
 
 
-def _replace(entry_file: Path, text: str) -> None:
+def _write_durably(entry_file: Path, text: str) -> None:
     """Replace a file with one that only this user can read, and wait until it is on disk."""
-    write_private(draft := entry_file.with_suffix(".draft"), text.encode())
+    draft = entry_file.with_suffix(".draft")
+    write_private(draft, text.encode())
     with draft.open("rb") as file:
         os.fsync(file.fileno())
     draft.replace(entry_file)
@@ -240,16 +247,18 @@ def exclusive(entry_file: Path) -> Iterator[None]:
 
 def open_faults(target: Journaled) -> list[Path]:
     """Return the files of all faults that are not proven undone, oldest first."""
-    written = [(entry_file, entry_file.stat()) for entry_file in folder(target).glob("*.json")]
-    written.sort(key=lambda one: one[1].st_mtime_ns)
-    return [
-        entry_file
-        for entry_file, status in written
-        if _is_open(entry_file, (status.st_ino, status.st_mtime_ns, status.st_size))
-    ]
+    stats = {entry_file: entry_file.stat() for entry_file in folder(target).glob("*.json")}
+    oldest_first = sorted(stats, key=lambda entry_file: stats[entry_file].st_mtime_ns)
+    open_files = []
+    for entry_file in oldest_first:
+        stat = stats[entry_file]
+        version = (stat.st_ino, stat.st_mtime_ns, stat.st_size)
+        if _is_open(entry_file, version):
+            open_files.append(entry_file)
+    return open_files
 
 
 @lru_cache(maxsize=1024)
 def _is_open(entry_file: Path, _version: tuple[int, ...]) -> bool:
-    """Read each version of an entry only once, because guardians look twice a second."""
+    """Return whether an entry is open. Guardians ask twice a second, so the answer is cached for each `_version`."""
     return load(entry_file).open

@@ -1,4 +1,4 @@
-"""The driver that creates faults for a platform file's containers, machines and processes.
+"""The driver that creates faults for the containers, machines and processes that the user's platform file describes.
 
 Each is a `HostedFault`, which acts through a shell on the victim's host. The engine's general faults (`ServerFault`)
 are wrapped to become one. A managed service allows only its failover. A refusal is a line that says why a fault is
@@ -32,13 +32,14 @@ class HostsDriver(faults.Driver):
     """Makes the faults of servers outside a cluster."""
 
     def refusal(self, name: str) -> str:
+        """Return why the platform does not allow a fault, or the basic one that it builds on, such as `isolate`."""
         if self.target.parts.managed or (fault_class := _class_of(name)) is None:
             return str(self.target.cannot(name))
-        return fault_class.builds_on and reworded(
-            self.target.cannot(fault_class.builds_on), fault_class.builds_on, name
-        )
+        basic = fault_class.builds_on
+        return reworded(self.target.cannot(basic), basic, name) if basic else ""
 
     def refusal_for(self, name: str, component: str) -> str:
+        """Return why one component's servers do not allow a fault, for example because a host lacks a program."""
         if (why := self.refusal(name)) or (fault_class := _class_of(name)) is None:
             return why
         servers = {
@@ -46,17 +47,22 @@ class HostsDriver(faults.Driver):
             for instance, (its_component, server) in self.target.servers.items()
             if its_component == component
         }
-        why = next(filter(None, map(fault_class.refusal, servers.values())), "")
-        return why or prompting.refusal(self.target, name, servers)
+        for server in servers.values():
+            if why := fault_class.refusal(server):
+                return why
+        return prompting.refusal(self.target, name, servers)  # for a full disk, the server must be able to write
 
     def warnings(self) -> list[str]:
-        """Return why any fault of this place is impossible for the stores.
+        """Return, without repetitions, why faults are impossible for the servers that keep data.
 
-        A fault that needs a consent of its own is left out, because its trial may load kernel modules.
+        A fault that needs a consent of its own is left out, because checking for it may load kernel modules.
         """
-        stores = [component for component, part in self.target.parts.items() if part.entry.has_data] or [""]
+        stores = [component for component, part in self.target.parts.items() if part.entry.has_data]
+        if not stores:
+            stores = [""]  # matches no server, but the refusals of the whole platform still apply
         names = [name for name in fault_names() if not traits.of(name).on_request]
-        return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
+        refusals = [self.refusal_for(name, store) for name in names for store in stores]
+        return list(dict.fromkeys(why for why in refusals if why))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == FAILOVER and self.target.parts.managed:
@@ -70,7 +76,7 @@ class HostsDriver(faults.Driver):
 
 
 def fault_names() -> list[str]:
-    """Return the faults of this place. The basic ones come first, because others repeat their refusals."""
+    """Return the faults that exist for hosts. The basic ones come first, because others repeat their refusals."""
     return sorted(filter(_class_of, faults.names()), key=lambda name: not traits.of(name).basic)
 
 
@@ -80,6 +86,9 @@ def _class_of(name: str) -> type[HostedFault] | None:
         return Switchover
     if faults.needs(name) is Needs.HOSTS:
         return cast("type[HostedFault]", faults.class_of(name))
-    fault_class = faults.class_of(name) if faults.needs(name) else object
-    is_ours = fault_class.__module__.startswith("chaosblink.")  # a plug-in's subclass may do more than its `hit`
+    if not faults.needs(name):  # it is not installed, or does not say where it works
+        return None
+    fault_class = faults.class_of(name)
+    # The wrapper never calls the fault's own `inject`. A plug-in's subclass may do more there, so it is not wrapped.
+    is_ours = fault_class.__module__.startswith("chaosblink.")
     return wrapped(fault_class) if is_ours and issubclass(fault_class, ServerFault) else None

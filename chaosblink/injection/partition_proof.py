@@ -3,6 +3,8 @@
 A route is a TCP connection that one server can open to another. The routes between the victim and its peers are tried
 before the partition and again afterwards, from inside each server's own network (a `NetworkView`). Routes that the
 partition spares on purpose are left out.
+
+The run's clients are the experiment's load and probes. A store is a server that keeps data.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ R = TypeVar("R")
 
 
 class PartitionProof:
-    """The routes between a victim and the other servers of the file that work before its partition."""
+    """Create it before the partition, to find the routes that work. Call `evidence` once the rules are in place."""
 
     def __init__(
         self,
@@ -47,18 +49,26 @@ class PartitionProof:
         `clients` says whether the run's clients are cut off too, and `spared` are the packets that the rules let pass.
         `group` is the victim's control group, if the rules match by that. `side` has the proxies that stay connected.
         """
-        self._target, self._clients, self._spared = target, clients, spared
+        self._target = target
+        self._cuts_clients = clients
+        self._spared = spared
         self._client_side = {"spared": side.spared if side else [], "clients_cut_off": side.cut_off if side else []}
         self._views: dict[str, NetworkView] = {}
         for each in target.instances():
             with suppress(PlatformError):  # a server that is no store need not let the suite into its network
                 self._views[each.name] = reach.view_of(each, target.server(each), target.network(each.name))
-        self._victim = self._views[name] = replace(self._views[name], group=group)
-        peers = [each for each in self._views.values() if self._is_apart(each)]
-        possible = self._possible(peers)
-        self._routes = next(filter(None, (self._working(possible) for _ in range(TRIES))), [])
+        self._victim = replace(self._views[name], group=group)
+        self._views[name] = self._victim
+        peers = [each for each in self._views.values() if self._is_across_partition(each)]
+        possible = self._possible_routes(peers)
+        self._routes: list[Route] = []
+        for _ in range(TRIES):
+            self._routes = self._working_routes(possible)
+            if self._routes:
+                break
         component = self._victim.instance.component
-        has_peers = any(one.instance.component == component for one in peers)
+        has_peers = any(peer.instance.component == component for peer in peers)
+        # Servers that have a leader replicate, so some connection between them must work.
         if not self._routes and components.KNOWN[component].leading and has_peers:
             why = "so nothing could show that a partition separates them"
             raise FaultError(f"no connection between {name} and its peers works before the partition, {why}")
@@ -66,37 +76,49 @@ class PartitionProof:
     def evidence(self) -> dict[str, Any]:
         """Return the evidence that the partition is what it says; FaultError with the cause if it is not."""
         instance = self._victim.instance
-        with ThreadPoolExecutor(1) as beside:
-            clients = beside.submit(self._check_clients, instance)
-            if still := self._working(self._routes, must_try=True):
-                why = "" if self._clients else "; a peer must not come from the same address as this run's clients"
-                raise FaultError(f"{instance.name} is not cut off: {still[0]}{why}")
-            clients.result()
+        with ThreadPoolExecutor(1) as background:
+            client_check = background.submit(self._check_clients, instance)
+            if still_working := self._working_routes(self._routes, must_try=True):
+                why = "" if self._cuts_clients else "; a peer must not come from the same address as this run's clients"
+                raise FaultError(f"{instance.name} is not cut off: {still_working[0]}{why}")
+            client_check.result()
         failing = [
             f"{route.source} to {route.to} at {route.end.address} port {route.end.port}" for route in self._routes
         ]
-        return {"unreachable": failing, "serves_clients": not self._clients, **self._client_side}
+        return {"unreachable": failing, "serves_clients": not self._cuts_clients, **self._client_side}
 
-    def _is_apart(self, other: NetworkView) -> bool:
-        """Return whether the partition separates a server from the victim; a machine keeps what runs on it."""
+    def _is_across_partition(self, other: NetworkView) -> bool:
+        """Return whether the partition separates a server from the victim.
+
+        If a whole machine is cut off, the servers on it still reach each other.
+        """
         victim = self._victim
-        if victim.network.get("cuts") != "machine":
+        cuts_whole_machine = victim.network.get("cuts") == "machine"
+        if not cuts_whole_machine:
             return other is not victim
         return not other.shares_network(victim) and other.server.host.destination != victim.server.host.destination
 
-    def _possible(self, peers: list[NetworkView]) -> list[Route]:
+    def _possible_routes(self, peers: list[NetworkView]) -> list[Route]:
         """Return the routes between the victim and its peers, in both directions."""
-        victim, routes = self._victim, []
-        from_victim, *from_peers = _at_once(NetworkView.connected_to, [victim, *peers])
+        victim = self._victim
+        routes = []
+        # The far ends of each server's open connections show which addresses it really uses.
+        from_victim, *from_peers = _map_in_parallel(NetworkView.connected_to, [victim, *peers])
         others = [each.instance for each in peers]
         for peer, connected in zip(peers, from_peers, strict=True):
             routes += [*reach.routes(victim, peer, from_victim), *reach.routes(peer, victim, connected)]
-            if not self._clients:  # otherwise the port's forwarder accepts, although nothing gets through
+            # A peer may use the victim's published port, and so pass for a spared client. If the clients are cut off
+            # too, such a route proves nothing: the port's forwarder accepts, although nothing gets through.
+            if not self._cuts_clients:
                 routes += reach.published_routes(peer, victim, connected, others)
         return [route for route in routes if not self._is_spared(route) and not self._leads_to_floating_address(route)]
 
     def _is_spared(self, route: Route) -> bool:
-        """Return whether it is a proxy's route, that of ssh through a peer, or that to a disk that a peer serves."""
+        """Return whether the rules let a route pass on purpose.
+
+        That is so for a proxy's routes, for ssh through a peer, and for a network disk that a peer serves. An `Opening`
+        has the other side's `address` and port (`far`), and the victim's own port (`near`).
+        """
         if route.source in self._client_side["spared"]:
             return True
         if route.source == self._victim.instance.name:
@@ -106,17 +128,19 @@ class PartitionProof:
 
     def _leads_to_floating_address(self, route: Route) -> bool:
         """Return whether it leads to the applications' address, which another server may take over."""
-        services = {host for service in self._target.services().values() for host, _ in service.entrances}
-        return route.end.address in services - {each.instance.address for each in self._views.values()}
+        service_hosts = {host for service in self._target.services().values() for host, _ in service.entrances}
+        server_addresses = {view.instance.address for view in self._views.values()}
+        return route.end.address in service_hosts - server_addresses
 
-    def _working(self, routes: list[Route], must_try: bool = False) -> list[Route]:
+    def _working_routes(self, routes: list[Route], must_try: bool = False) -> list[Route]:
         """Return the routes that work now. A server that is down has none.
 
         With `must_try`, PlatformError if the routes of a running server could not be tried.
         """
 
         def from_one(source: str) -> list[Route]:
-            view, from_here = self._views[source], [route for route in routes if route.source == source]
+            view = self._views[source]
+            from_here = [route for route in routes if route.source == source]
             try:
                 reached = view.reaches({route.end for route in from_here})
             except PlatformError:
@@ -126,23 +150,31 @@ class PartitionProof:
             return [route for route in from_here if route.end in reached]
 
         sources = sorted({route.source for route in routes})
-        return [route for working in _at_once(from_one, sources) for route in working]
+        return [route for working in _map_in_parallel(from_one, sources) for route in working]
 
     def _check_clients(self, instance: Instance) -> None:
-        if instance.port:  # no client connects to a server that is no store
-            (self._check_cut_off if self._clients else self._check_served)(instance)
+        """Raise FaultError if the run's clients are on the wrong side of the partition."""
+        if not instance.port:  # no client connects to this server
+            return
+        if self._cuts_clients:
+            self._check_cut_off(instance)
+        else:
+            self._check_served(instance)
 
     def _check_served(self, instance: Instance) -> None:
         """Raise FaultError unless the victim still answers the run's clients."""
         electors = {components.KNOWN[component].elected_by for component in self._target.parts}
+        # A store, or a server that elects its leader, answers by itself. A proxy may be silent without the servers
+        # behind it, so it need only accept a connection.
         if components.KNOWN[instance.component].leading or instance.component in electors:
             check_answers(self._target, instance)
-        elif not _accepts(instance, 5):  # it may have no answer without the servers behind it
+        elif not _accepts(instance, within=5):
             raise FaultError(f"the partition also cuts {instance.name} off from the run's clients")
 
     def _check_cut_off(self, instance: Instance) -> None:
         """Raise FaultError if the victim still answers the run's clients."""
-        if _accepts(instance, 1) and components.of(self._target, instance.component).role(instance):
+        # A port forwarder may accept the connection, so the server must also tell its role.
+        if _accepts(instance, within=1) and components.of(self._target, instance.component).role(instance):
             why = "they seem to come from its own machine, as through a tunnel that ends there"
             raise FaultError(f"{instance.name} still answers the run's clients: {why}")
 
@@ -153,6 +185,6 @@ def _accepts(instance: Instance, within: float) -> bool:
     return False
 
 
-def _at_once(ask: Callable[[T], R], each: Iterable[T]) -> list[R]:
+def _map_in_parallel(ask: Callable[[T], R], each: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor(16) as pool:
         return list(pool.map(ask, each))

@@ -1,7 +1,7 @@
 """Makes a server that rarely writes notice the start and the end of a full disk.
 
 To prompt a server is to make it write now, for example by asking for a snapshot. Each product's `Disk` knows how. This
-needs the run's accounts, so a node's agent does not do it.
+needs the accounts of the run, so our agents on a cluster's nodes do not do it. For any other fault, nothing happens.
 """
 
 from __future__ import annotations
@@ -36,22 +36,28 @@ def refusal(target: Any, fault: str, names: Collection[str]) -> str:
 
 @contextmanager
 def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> Iterator[None]:
-    """Keep prompting the servers while a fault is injected or undone. A server that cannot be asked is left out."""
+    """Keep prompting the servers while a fault is injected or undone. A server that cannot be asked is left out.
+
+    `is_full` is true for the injection. After the undo, this also waits until the servers write again.
+    """
     if not (disks := _disks(target, fault, names)):
         yield
         return
     over = threading.Event()
 
     def have_noticed() -> bool:
+        """Prompt every server once, and return False if one says that it has not yet noticed the change."""
         with suppress(PlatformError, OSError):
-            return False not in [disk.prompt(is_full) for disk in disks.values()]
+            answers = [disk.prompt(is_full) for disk in disks.values()]
+            return False not in answers
         return True
 
     def keep_prompting() -> None:
         while not over.wait(EVERY_S):
             have_noticed()
 
-    (thread := threading.Thread(target=keep_prompting, daemon=True)).start()
+    thread = threading.Thread(target=keep_prompting, daemon=True)
+    thread.start()
     try:
         yield
     finally:
@@ -63,8 +69,10 @@ def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> 
 
 
 def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
+    """Return the `Disk` of each named server; none unless the fault is a full disk and we have the accounts."""
     with suppress(PlatformError, OSError):
-        if traits.of(fault).disk == "full" and isinstance(target, Target):  # an agent has no accounts
+        has_accounts = isinstance(target, Target)  # an agent's platform is no `Target`
+        if traits.of(fault).disk == "full" and has_accounts:
             servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
             return {each.name: server.disk(partial(server.client, each)) for each, server in servers.items()}
     return {}

@@ -1,8 +1,9 @@
 """Breaks a leader, and then ends that fault or starts a second one when the failover reaches a chosen stage.
 
-The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. The candidate is the
-server that is being promoted. An elector is a server of another component that decides about the failover. A `Sighting`
-records that a stage was seen.
+The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. A `Staging` is the
+plan from an experiment's arguments, and a `Sighting` records that a stage was seen. `old` is the leader that is broken,
+and the candidate is the server that is being promoted. An elector is a server of another component that decides about
+the failover, as a Sentinel does. A fault is undone after `ttl` seconds at the latest.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ class Staging:
     @property
     def mistake(self) -> str:
         """Why this cannot work on any platform; empty if it can."""
-        name, _, role = self.victim.partition("@")[0].partition("/")
+        without_shard, _, _ = self.victim.partition("@")  # as in `redis/master@2`
+        name, _, role = without_shard.partition("/")
         server_class = components.KNOWN.get(name)
         if server_class is None or not server_class.leading or role != server_class.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
@@ -66,13 +68,14 @@ class Staging:
         if not 0 <= self.delay_s <= WITHIN_S:
             return f"delay takes 0 to {WITHIN_S:g} seconds, not {self.delay_s:g}"
         if self.then == REVERT:
-            return _cannot_end(self.fault)
+            return _why_cannot_end(self.fault)
         if self.whom == CANDIDATE and self.stage in (DETECTED, ELAPSED):
             return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
         return ""
 
     def refused_by(self, target: Target) -> str:
         """Return why this cannot work on a platform; empty if it can."""
+        # Without the servers' logs, only a change of role and the passing of time can be seen.
         visible = self.stage in (PROMOTING, ELAPSED) or isinstance(faults.driver_of(target), ReadsLogs)
         return "" if visible else NEEDS_LOCAL
 
@@ -81,7 +84,7 @@ def _can_be_staged(fault: str) -> bool:
     return traits.of(fault).staged is not None
 
 
-def _cannot_end(fault: str) -> str:
+def _why_cannot_end(fault: str) -> str:
     """Return why a fault cannot be ended at a stage; empty if its victim lives on."""
     if traits.of(fault).hangs:
         return ""
@@ -94,7 +97,7 @@ class ReadsLogs(Protocol):
     """A driver that follows a failover in the servers' logs, where it sees every stage."""
 
     def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
-        """Do what `carry_through` says, with `old` as the leader."""
+        """Break the leader `old`, react at the stage and record that; return the first fault's effect."""
 
 
 def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
@@ -104,17 +107,21 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
     (old,) = resolve(target, staging.victim)
     if isinstance(reader := faults.driver_of(target), ReadsLogs):
         return reader.staged(staging, old, ttl)
-    return _by_roles(target, staging, old, ttl)
+    return _stage_by_roles(target, staging, old, ttl)
 
 
-def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
-    """Do the same without logs, where a stage is a change of role."""
-    held = traits.of(staging.fault).lasting  # a restart could prevent the failover
-    first = inject(target, staging.fault, staging.victim, ttl, None, **traits.at_a_stage(staging.fault), **held)
-    elapsed = staging.stage == ELAPSED
-    sighting = Sighting(ELAPSED, old, "the fault", first.t0) if elapsed else promoted(target, old, ttl)
+def _stage_by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
+    """Carry a staging through without logs, by polling the servers' roles."""
+    lasting_arguments = traits.of(staging.fault).lasting  # the leader stays down, or there might be no failover
+    stage_arguments = traits.at_a_stage(staging.fault)
+    first = inject(target, staging.fault, staging.victim, ttl, seed=None, **stage_arguments, **lasting_arguments)
+    if staging.stage == ELAPSED:
+        sighting = Sighting(ELAPSED, old, line="the fault", at=first.t0)
+    else:
+        sighting = promoted(target, old, within=ttl)
     due = wait_until_due(sighting, staging)
     if staging.then == REVERT:
+        # Revert first, to time just that. The full undo then checks for traces, and closes the journal's entry.
         driver.of(target, staging.fault, first.arguments).revert(first)
         record(staging, sighting, old, due, time.monotonic_ns())
         driver.undo(target, journal.path(target, first.id))
@@ -147,7 +154,11 @@ def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: 
 
 
 def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
-    """Return the candidate or another follower; if there is no other, the elector that detected the failure."""
+    """Return the victim of the second fault. `seen` has the sightings so far, by stage.
+
+    It is the candidate if `whom` asks for that, and otherwise another follower. If the leader has only one follower,
+    an elector is hit instead: the one that detected the failure, if that is known.
+    """
     candidate = seen[PROMOTING].instance if PROMOTING in seen else None
     if candidate and whom == CANDIDATE:
         return candidate
@@ -158,4 +169,5 @@ def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sigh
         others = [each for each in peers if not candidate or each.name != candidate.name]
     else:
         others = electors_of(target, old)
-    return random.Random(os.environ.get(SEED, "1")).choice(others)
+    seed = os.environ.get(SEED, "1")  # the run's seed, so that the choice can be repeated
+    return random.Random(seed).choice(others)

@@ -1,6 +1,8 @@
 """Follows a change of leader by the servers' roles: which servers can take over, and when one has.
 
-A selector such as `vault/leader` names the leader. In a component with sets, each set has a leader of its own.
+A selector such as `vault/leader` names the leader. A component is a kind of server, and its `leading` is its name for
+the leader's role. A component with sets is sharded: each set has a leader of its own. A stage is a step of a failover,
+such as `promoting`.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import require, until
 
 LED_S = 30.0
-"""Longer than any failure detector needs, in case the leader dies during the switchover."""
+"""Seconds to wait for a new leader. That is longer than any failure detector needs, in case the old one dies."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +37,9 @@ def peers_of(target: Target, leader: Instance) -> list[Instance]:
     """Return the servers that could replace a leader."""
     in_sets = components.KNOWN[leader.component].has_sets
     others = [each for each in target.instances(leader.component) if each.name != leader.name]
-    return [each for each in others if not in_sets or each.ordinal == leader.ordinal]
+    if in_sets:  # the servers of one set share their ordinal
+        return [each for each in others if each.ordinal == leader.ordinal]
+    return others
 
 
 def electors_of(target: Target, leader: Instance) -> list[Instance]:
@@ -70,10 +74,12 @@ def check_successor(target: Target, selector: str) -> None:
             raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
         if name := components.KNOWN[leader.component].elected_by:
             electors = components.of(target, name)
-            if 2 * sum(map(electors.healthy, electors.instances())) <= len(electors.instances()):
+            healthy_count = sum(map(electors.healthy, electors.instances()))
+            has_majority = 2 * healthy_count > len(electors.instances())
+            if not has_majority:
                 why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
                 raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
-        way_to_hand_over(target, leader.component)
+        way_to_hand_over(target, leader.component)  # raises if there is no command or signal for that
 
 
 def successor(target: Target, selector: str, old: str, every: float = 0.05) -> str:

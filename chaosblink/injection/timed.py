@@ -40,39 +40,42 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
     _check_length(seconds)
     if why := faults.refusal("kill", target):
         raise FaultError(why)
-    leader, *more = resolve(target, selector)
-    servers, followers = components.of(target, leader.component), peers_of(target, leader)
-    if more or not followers or servers.role(leader) != servers.leading:
+    leader, *other_matches = resolve(target, selector)
+    component = components.of(target, leader.component)
+    followers = peers_of(target, leader)
+    if other_matches or not followers or component.role(leader) != component.leading:
         raise FaultError(f"lag needs one leader that has followers, and {selector} is none")
-    # A guardian takes seconds to start, which would add to the lag.
+    # Journal the kill and start its guardian before the lag begins, because that takes seconds.
     arguments = {"stays_down": True}
-    victims = victims_of(driver.of(target, "kill", arguments, ttl), target, name_of(leader))
+    kill_fault = driver.of(target, "kill", arguments, ttl)
+    victims = victims_of(kill_fault, target, selector=name_of(leader))
     kill = journal.plan(target, "kill", arguments, selector, victims, ttl)
     guardian.arm(journal.path(target, kill.id))
     try:
         lag = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
-        proof = _prove_lag(servers, leader, followers, lag, seconds)
+        proof = _prove_lag(component, leader, followers, lag, seconds)
     except Exception as error:  # client libraries raise their own types
         why = f"{leader.name} was not killed, because the lag is not proven: {one_line(error)}"
         journal.mark("mark", {"text": why, journal.TO_USER: True})
         driver.undo_all(target, selector)
         raise FaultError(why) from None
     journal.mark("mark", {"text": proof, journal.TO_USER: True})
-    return carry_out(target, kill, arm=lambda _: None)
+    return carry_out(target, kill, arm=lambda _: None)  # its guardian runs already
 
 
 def _prove_lag(
-    servers: components.Server, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
+    component: components.Server, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
 ) -> str:
     """Wait out the lag, and return the evidence: each follower lacks what the leader had written halfway through."""
 
     def offset(instance: Instance) -> int | None:
-        position = servers.position(partial(servers.ask, instance), servers.known)
+        """Return how far a server is in the replication log; None if it does not say."""
+        position = component.position(partial(component.ask, instance), component.known)
         return None if position is None else position.offset
 
     goal = None
-    if servers.leader_runs_ahead:
-        servers.advance(partial(servers.ask, leader))
+    if component.leader_runs_ahead:  # a Raft leader does not, so only the dropped packets can prove its lag
+        component.advance(partial(component.ask, leader))  # moves its log on, even if no client writes
         _sleep_until(lag, seconds / 2)
         goal = offset(leader)
     _sleep_until(lag, seconds)
@@ -80,7 +83,8 @@ def _prove_lag(
         return f"the lag is proven: packets from {leader.name} to its followers were dropped"
     with ThreadPoolExecutor() as pool:
         reached = dict(zip(followers, pool.map(offset, followers), strict=True))
-    behind = {each.name: 0 if at is None else goal - at for each, at in reached.items()}
+    # A follower that does not tell its offset is not proven to be behind.
+    behind = {follower.name: 0 if at is None else goal - at for follower, at in reached.items()}
     if caught_up := [name for name, gap in behind.items() if gap <= 0]:
         raise FaultError(f"{', '.join(caught_up)} did not fall behind")
     return f"the lag is proven: {', '.join(behind)} fell behind {leader.name}"

@@ -201,7 +201,7 @@ def test_a_token_is_refused_soon_after_its_run_is_over(agent: Any, pods: Any) ->
 def test_the_token_stays_valid_while_the_api_is_down(agent: Any, pods: Any) -> None:
     agent.client().ask("contact", {})
     pods.away = True
-    agent.permission._asked = -9e9
+    agent.permission._read_at = -9e9
     agent.client().ask("contact", {})
 
 

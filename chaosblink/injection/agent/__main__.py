@@ -25,16 +25,19 @@ THROTTLED_S = 4.0
 
 async def run() -> None:
     """Serve until SIGTERM, then undo all open faults."""
-    name, state = os.environ["NODE_NAME"], Path(os.environ.get("AGENT_STATE", "/var/lib/chaosblink-agent"))
-    api = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
-    node = Node(name, state, Cgroups(), Partition(), {"the API": api})
+    name = os.environ["NODE_NAME"]
+    state = Path(os.environ.get("AGENT_STATE", "/var/lib/chaosblink-agent"))
+    api_endpoint = (os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"]))
+    node = Node(name, state, Cgroups(), Partition(), api={"the API": api_endpoint})
     cluster = of_this_pod()
     cluster.throttled_s = THROTTLED_S
     permission = Permission(cluster, name)
-    guardian, stop = Guardian(node.state, lambda: node), asyncio.Event()
+    guardian = Guardian(node.state, opened=lambda: node)
+    stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    app = application(PodVerbs(node, permission.pod), guardian, permission.holds)
+    verbs = PodVerbs(node, verify=permission.pod)  # the handlers of the requests
+    app = application(verbs, guardian, holds=permission.holds)
     tls = Path(os.environ.get("AGENT_TLS", "/etc/chaosblink/tls"))
     await serve(app, guardian, tls, os.environ.get("AGENT_ADDRESS", "0.0.0.0"), PORT, stop)
 

@@ -2,6 +2,7 @@
 
 A kubelet makes that folder before it asks the runtime for a container, and gives up if it cannot. So no process starts,
 whatever the runtime and the version of cgroups, and the pod's other containers and its network are not touched.
+Our agent on the node uses this to keep a killed server down.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ class Hold:
     """The hold on the container that logs to `folder`. PlatformError if the node's disk refuses a change."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder, self._aside = folder, folder.with_name(f".{folder.name}.held")
+        self._folder = folder
+        self._aside = folder.with_name(f".{folder.name}.held")  # where the logs are during the hold
 
     @property
     def holds(self) -> bool:

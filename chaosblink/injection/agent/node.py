@@ -1,8 +1,11 @@
 """Presents the pods on an agent's node as a platform, so that the faults for local processes work on them.
 
 An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. It
-finds a pod's processes by their cgroups. A subject is a pod (or a whole node) that the agent has verified and may
-break. A pin is the file with which the container runtime keeps a pod's network namespace alive.
+finds a pod's processes by their cgroups.
+
+A subject is a pod (or a whole node) that the agent has verified and may break, and faults see it as an `Instance`. A
+pod's server is its main container, as opposed to its sidecars. A pin is the file with which the container runtime keeps
+a pod's network namespace alive. To hold a server is to keep the kubelet from restarting it.
 """
 
 from __future__ import annotations
@@ -27,8 +30,10 @@ UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 CONTAINER = re.compile(r"[0-9a-f]{64}")
 IN_POD = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
 """Finds the pod's UID and the container's id in the path of a cgroup."""
-MONITORS, OF_MONITORS = ("conmon", "conmonrs"), "crio-conmon-"
-"""The names of CRI-O's container monitors and of their cgroups, which are below the pod's but belong to the node."""
+MONITORS = ("conmon", "conmonrs")
+"""The names of CRI-O's container monitors. Their cgroups are below the pod's, but they belong to the node."""
+OF_MONITORS = "crio-conmon-"
+"""The prefix of the names of those cgroups."""
 PINS = Path("/proc/1/root/run/netns")
 """Where a node's runtime keeps the network namespace of each pod, also while the pod has no process."""
 
@@ -39,13 +44,14 @@ class Cgroups:
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
         self._owners: dict[tuple[int, int], tuple[str, str]] = {}
+        """A cache from a process's pid and start time to its pod's UID and its container's id."""
 
     def of(self, uid: str) -> dict[int, str]:
         """Return pid to container id of a pod's processes, without its sandbox's pause process."""
         return self.by_pod([uid])[uid]
 
     def by_pod(self, uids: list[str]) -> dict[str, dict[int, str]]:
-        """Return `of` for several pods, in one pass over the machine's processes."""
+        """Return, by pod UID, the container id of each pid. This takes one pass over the machine's processes."""
         by_uid: dict[str, dict[int, str]] = {uid: {} for uid in uids}
         for uid, pid, text in self._members(uids):
             if containers := CONTAINER.findall(text):
@@ -53,18 +59,22 @@ class Cgroups:
         return {uid: self._without_sandbox(members) for uid, members in by_uid.items()}
 
     def owners(self, processes: Iterable[Process]) -> list[tuple[Process, str, str]]:
-        """Return those that belong to a pod, with its UID and their container's id; a pause process has no id.
+        """Return each process that belongs to a pod, with the pod's UID and the container's id (empty for `pause`).
 
         A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
         """
-        before, self._owners, in_pods = self._owners, {}, []
+        cached = self._owners
+        self._owners = {}  # start afresh, so that processes that have ended are forgotten
+        in_pods = []
         for process in processes:
-            if owner := before.get((process.pid, process.started)) or self._owner(process.pid):
-                self._owners[process.pid, process.started] = owner
+            identity = (process.pid, process.started)
+            if owner := cached.get(identity) or self._read_owner(process.pid):
+                self._owners[identity] = owner
                 in_pods.append((process, *owner))
         return in_pods
 
-    def _owner(self, pid: int) -> tuple[str, str] | None:
+    def _read_owner(self, pid: int) -> tuple[str, str] | None:
+        """Return the pod's UID and the container's id of a process; None if it belongs to no pod."""
         text = self._read(pid, "cgroup")
         if not (matches := IN_POD.findall(text)) or self._is_monitor(pid, text):
             return None
@@ -100,8 +110,8 @@ class Cgroups:
         return sorted(int(folder.name) for folder in self._proc.iterdir() if folder.name.isdigit())
 
     def _without_sandbox(self, members: dict[int, str]) -> dict[int, str]:
-        paused = {container for pid, container in members.items() if self._is_pause(pid)}
-        return {pid: container for pid, container in members.items() if container not in paused}
+        sandboxes = {container for pid, container in members.items() if self._is_pause(pid)}
+        return {pid: container for pid, container in members.items() if container not in sandboxes}
 
     def _is_pause(self, pid: int) -> bool:
         return self._read(pid, "comm").strip() == "pause"
@@ -118,7 +128,7 @@ class Cgroups:
 
 @dataclass(frozen=True, kw_only=True)
 class Subject:
-    """A pod or node that may be a victim; its JSON is the `place` of a victim."""
+    """A pod or node that may be a victim. The journal of faults stores it as JSON, in the victim's `place`."""
 
     name: str
     uid: str
@@ -133,7 +143,7 @@ class Subject:
 
 @dataclass(frozen=True, kw_only=True)
 class Pod(Subject):
-    """A pod; `sidecars` are ids of containers that are not the server (an injector's agent), which no fault touches."""
+    """A pod. `sidecars` are the ids of its containers other than the server, which no fault touches."""
 
     namespace: str
     sidecars: list[str] = field(default_factory=list)
@@ -152,7 +162,9 @@ class Subjects(Generic[S]):
     """The instances of an agent: the subjects that were registered with it."""
 
     def __init__(self, name: str, state: Path, subject_class: type[S]) -> None:
-        self.name, self.state = name, state
+        """Register the victims of all open faults in the journal, so that a restarted agent can undo those."""
+        self.name = name
+        self.state = state
         self.run_addresses: list[str] = []
         """The addresses of the current run's clients."""
         self.peers: Places = {}
@@ -160,7 +172,7 @@ class Subjects(Generic[S]):
         self._known: dict[str, S] = {}
         for entry_file in journal.open_faults(self):
             for victim in journal.load(entry_file).victims:
-                if victim.place:  # a release has none
+                if victim.place:  # the victim of an upgrade is a Helm release, which has no place
                     self.know(subject_class.read(victim.place))
 
     def know(self, subject: S) -> Instance:
@@ -182,7 +194,7 @@ class Subjects(Generic[S]):
         """Return None: only the run can tell whether a server answers its clients."""
 
     def _instance(self, subject: S) -> Instance:
-        return Instance(subject.name, subject.component, 0, "", 0, self.name)
+        return Instance(subject.name, subject.component, ordinal=0, address="", port=0, node=self.name)
 
 
 class Node(Subjects[Pod]):
@@ -201,37 +213,46 @@ class Node(Subjects[Pod]):
         pins: Path = PINS,
     ) -> None:
         """`api` is the cluster's API as pods reach it."""
-        self._cgroups, self._partition = cgroups, partition
-        self._api, self._logs, self._pins = api or {}, logs, pins
-        self._table, self._sampling = ProcessTable(), threading.Lock()
+        self._cgroups = cgroups
+        self._partition = partition
+        self._api = api or {}
+        self._logs = logs
+        self._pins = pins
+        self._table = ProcessTable()
+        self._sampling = threading.Lock()
         super().__init__(name, state, Pod)
 
     def know(self, subject: Pod) -> Instance:
         """Register a pod with the pin of its network: with CRI-O, a pod has no process between two containers."""
         earlier = self._known.get(subject.name)
-        pin = subject.pin or (earlier.pin if earlier and earlier.uid == subject.uid else "")
-        return super().know(replace(subject, pin=pin if self._is_pinned(pin) else self._pin_of(subject)))
+        pin = subject.pin
+        if not pin and earlier and earlier.uid == subject.uid:
+            pin = earlier.pin
+        if not self._is_pinned(pin):
+            pin = self._pin_of(subject)
+        return super().know(replace(subject, pin=pin))
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
-        group = self._server(instance)
-        for pid in self._main_first(group):
+        containers = self._server_processes(instance)
+        for pid in self._main_first(containers):
             try:
                 started = psutil.Process(pid).create_time()
             except psutil.NoSuchProcess:
                 continue
-            return Lifetime(pid, started, f"{self.subject(instance).uid}/{group[pid]}")
+            return Lifetime(pid, started, f"{self.subject(instance).uid}/{containers[pid]}")
         return None
 
     def processes(self, instance: Instance) -> list[int]:
         """Return the pids (of this node) of the server container's processes, main process first."""
-        return self._main_first(self._server(instance))
+        return self._main_first(self._server_processes(instance))
 
     def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         """Drop the pod's packets, except those to and from its node and, unless `clients`, the run's clients."""
         if not clients and not self.run_addresses:
             raise PlatformError("the run did not say where its clients are: they would be cut off too")
-        self._partition.cut(self._existing_network(instance), inbound, outbound, [] if clients else self.run_addresses)
+        spared_clients = [] if clients else self.run_addresses
+        self._partition.cut(self._existing_network(instance), inbound, outbound, spared_clients)
 
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error when the pod, and its network with it, is gone."""
@@ -239,6 +260,7 @@ class Node(Subjects[Pod]):
             self._partition.mend(network)
 
     def dropped(self, instance: Instance) -> int | None:
+        """Return how many packets the pod's partition has dropped; None if it has no partition."""
         network = self._network(instance)
         return None if network is None else self._partition.dropped(network)
 
@@ -291,25 +313,27 @@ class Node(Subjects[Pod]):
             answer[pod.name] = (sum(process.cpu_s for process in of_server), sum(process.rss for process in of_server))
         return answer
 
-    def _server(self, instance: Instance) -> dict[int, str]:
-        """Return pid to container id of the server's own container; of two (one ending, one new) both."""
+    def _server_processes(self, instance: Instance) -> dict[int, str]:
+        """Return the container id of each pid of the server. During a restart, there may be two containers."""
         pod = self.subject(instance)
         return {pid: container for pid, container in self._cgroups.of(pod.uid).items() if container not in pod.sidecars}
 
-    def _main_first(self, group: dict[int, str]) -> list[int]:
-        """Return main processes first; of several the newest life first.
+    def _main_first(self, containers: dict[int, str]) -> list[int]:
+        """Sort the pids so that the main process of the newest container comes first.
 
-        A kubelet's probe in the container also has its parent outside, but is not a main process.
+        Having its parent outside the container does not make a process the main one: a kubelet's probe has that too.
         """
 
         def key(pid: int) -> tuple[bool, bool, float, int]:
             try:
                 process = psutil.Process(pid)
-                return not self._cgroups.is_main(pid), process.ppid() in group, -process.create_time(), pid
+                is_main = self._cgroups.is_main(pid)
+                has_parent_inside = process.ppid() in containers
+                return not is_main, has_parent_inside, -process.create_time(), pid
             except psutil.NoSuchProcess:
-                return True, True, 0.0, pid
+                return True, True, 0.0, pid  # last
 
-        return sorted(group, key=key)
+        return sorted(containers, key=key)
 
     def _hold(self, instance: Instance) -> Hold:
         pod = self.subject(instance)
@@ -318,6 +342,7 @@ class Node(Subjects[Pod]):
         return Hold(self._logs / f"{pod.namespace}_{pod.name}_{pod.uid}" / pod.server)
 
     def _network(self, instance: Instance) -> Network | None:
+        """Return the pod's network namespace, as its pin or as a pid inside it; None if the pod is gone."""
         pod = self.subject(instance)
         return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.any_process(pod.uid)
 

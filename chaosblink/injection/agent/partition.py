@@ -1,7 +1,7 @@
 """Isolates a pod or node with an nftables table in its own network namespace.
 
-A node's agent uses this for pods, and the driver on a kind cluster's host for whole nodes. `Partition.reached` proves
-the effect by knocking: it tries to connect to the victim's peers from inside the namespace.
+Our agent on each Kubernetes node uses this for pods, and a helper on a kind cluster's host uses it for whole nodes.
+`Partition.reached` proves the effect by knocking: it tries to connect to the victim's peers from inside the namespace.
 """
 
 from __future__ import annotations
@@ -39,8 +39,15 @@ def own_addresses() -> list[str]:
 
     For an agent, these are its node's. The kubelet probes its pods from there, even on an isolated node.
     """
-    links = [each for name, each in psutil.net_if_addrs().items() if name not in OF_SERVICES]
-    return sorted({a.address.split("%")[0] for each in links for a in each if a.family.name != "AF_PACKET"})
+    addresses = set()
+    for interface, entries in psutil.net_if_addrs().items():
+        if interface in OF_SERVICES:
+            continue
+        for entry in entries:
+            is_mac_address = entry.family.name == "AF_PACKET"
+            if not is_mac_address:
+                addresses.add(entry.address.split("%")[0])  # without the zone of `fe80::1%eth0`
+    return sorted(addresses)
 
 
 class Partition:
@@ -50,14 +57,15 @@ class Partition:
         self._spared = spared
 
     def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
-        """Drop and count every packet to or from the pod, except on its loopback, with its node and with `spared`."""
+        """Drop and count every packet to or from the pod, except on its loopback, with its node and `also_spared`."""
         spared = sorted({*self._spared(), *(also_spared or [])})
-        replace_table(network, [rules.of_pod(rules.directions(inbound, outbound), spared)])
+        drop_rules = rules.of_pod(rules.directions(inbound, outbound), spared)
+        replace_table(network, [drop_rules])
 
     def reached(self, network: Network, peers: Places) -> list[str]:
         """Return the names of the peers that answer a TCP connection from the pod.
 
-        The packets are not tracked, because a mesh would redirect them to its sidecar, which accepts every connection.
+        The packets bypass conntrack, or else a service mesh would redirect them to its sidecar, which accepts them all.
         """
         if not peers:
             return []
@@ -73,7 +81,7 @@ class Partition:
 
     def mend(self, network: Network) -> None:
         """Remove all rules; no error if there are none."""
-        if not is_own_network(network):
+        if not is_own_network(network):  # `replace_table` never adds rules there
             _remove_tables(network, TABLE, KNOCKS)
 
     def run(self, network: Network, commands: str) -> str:
@@ -118,7 +126,9 @@ def replace_table(network: Network, lines: list[str], table: str = TABLE) -> Non
 def _remove_tables(network: Network, *tables: str) -> None:
     """Remove the tables; no error if they, or the whole namespace, are gone."""
     try:
-        _nft(network, ["-f", "-"], "\n".join(f"{verb} table {table}" for table in tables for verb in ("add", "delete")))
+        # Adding a table first makes its deletion succeed even if it did not exist.
+        commands = [f"{verb} table {table}" for table in tables for verb in ("add", "delete")]
+        _nft(network, ["-f", "-"], "\n".join(commands))
     except PlatformError:
         if _file(network).exists():
             raise

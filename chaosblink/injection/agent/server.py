@@ -1,8 +1,8 @@
 """The agent's HTTPS server. It requires a client certificate, and the token of the run that holds the cluster.
 
 An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. Each
-kind of request is a verb, such as `kill` or `undo`. The guardian undoes faults that expire, or whose run has gone
-silent.
+kind of request is a verb, such as `kill` or `undo`. A run holds the cluster through a Lease, which carries the digest
+of its token. The guardian undoes faults that expire, or whose run has gone silent.
 """
 
 from __future__ import annotations
@@ -41,19 +41,20 @@ class RunsToken:
 
     def __init__(self, api: Api) -> None:
         self._api = api
-        self._digest, self._asked = "", -ASK_AGAIN_S
+        self._digest = ""
+        self._read_at = -ASK_AGAIN_S
 
     def holds(self, token: str) -> bool:
         """Return whether this is the current run's token."""
-        if not self._fits(token) or time.monotonic() - self._asked >= ASK_AGAIN_S:
-            self._ask()
-        return self._fits(token)
+        if not self._matches(token) or time.monotonic() - self._read_at >= ASK_AGAIN_S:
+            self._read_digest()
+        return self._matches(token)
 
-    def _fits(self, token: str) -> bool:
+    def _matches(self, token: str) -> bool:
         return bool(self._digest) and hmac.compare_digest(digest(token), self._digest)
 
-    def _ask(self) -> None:
-        self._asked = time.monotonic()
+    def _read_digest(self) -> None:
+        self._read_at = time.monotonic()
         with suppress(PlatformError):  # the API is unavailable: assume that the same run still holds the cluster
             self._digest = token_digest(self._api)
 
@@ -67,7 +68,9 @@ class Permission(RunsToken):
 
     def pod(self, asked: dict[str, Any]) -> Pod:
         """Return the verified pod: on this node, with that UID, in a labelled namespace; FaultError otherwise."""
-        namespace, name, uid = str(asked["namespace"]), str(asked["name"]), str(asked["uid"])
+        namespace = str(asked["namespace"])
+        name = str(asked["name"])
+        uid = str(asked["uid"])
         try:
             if self._api.namespace(namespace)["metadata"].get("labels", {}).get(LABEL) != ALLOWED:
                 raise FaultError(f"namespace {namespace} does not carry {LABEL}={ALLOWED}")
@@ -77,11 +80,11 @@ class Permission(RunsToken):
         if manifest["metadata"]["uid"] != uid or manifest["spec"].get("nodeName") != self._node:
             raise FaultError(f"{namespace}/{name} with UID {uid} is not on {self._node}")
         component = manifest["metadata"].get("labels", {}).get(COMPONENT, "")
-        server_name = asked.get("container") or component
+        server_name = asked.get("container") or component  # the name of the container that faults may hit
         status = manifest.get("status", {})
         containers = [each for key in STATUSES for each in status.get(key) or []]
         sidecars = [
-            each["containerID"].rsplit("/", 1)[-1]
+            each["containerID"].rsplit("/", 1)[-1]  # the id in `containerd://ID`
             for each in containers
             if each["name"] != server_name and each.get("containerID")
         ]
@@ -105,7 +108,10 @@ def trust(directory: Path) -> ssl.SSLContext:
 
 
 def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) -> web.Application:
-    """Serve `POST /v1/<verb>` with JSON; times in an answer are of the node's monotonic clock."""
+    """Serve `POST /v1/<verb>` with JSON; times in an answer are of the node's monotonic clock.
+
+    `holds` says whether a token is that of the current run.
+    """
 
     async def answer(request: web.Request) -> web.Response:
         received = time.monotonic_ns()
@@ -115,7 +121,7 @@ def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) 
         verb = verbs.known.get(request.match_info["verb"])
         if verb is None:
             return _refused(404, f"no verb {request.match_info['verb']!r}; there are {', '.join(verbs.known)}")
-        guardian.heard()
+        guardian.heard()  # every request shows that the run is alive
         try:
             result = await asyncio.to_thread(verb, await request.json())
         except (KeyError, TypeError, ValueError) as error:
@@ -138,8 +144,8 @@ async def serve(
     app: web.Application, guardian: Guardian, tls: Path, address: str, port: int, stop: asyncio.Event
 ) -> None:
     """Serve and guard until `stop` is set, then undo everything before returning."""
-    await _guard(guardian)
-    guardian.forget()
+    await _guard(guardian)  # undoes what an earlier agent on this node has left
+    guardian.forget()  # removes the records of undone faults
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
     await web.TCPSite(runner, address, port, ssl_context=trust(tls)).start()
@@ -148,10 +154,11 @@ async def serve(
         with suppress(TimeoutError):
             await asyncio.wait_for(stop.wait(), GUARD_EVERY_S)
     await runner.cleanup()
-    guardian.CONTACT_S = 0.0  # no run can be in contact any more
+    guardian.CONTACT_S = 0.0  # the run now counts as silent, so all its faults are due
     await _guard(guardian)
 
 
 async def _guard(guardian: Guardian) -> None:
+    """Undo the faults that are due, and log each."""
     for line in await asyncio.to_thread(guardian.undo_due):
         print(json.dumps({"guardian": line}), flush=True)

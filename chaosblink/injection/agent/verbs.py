@@ -1,8 +1,9 @@
 """The requests that an agent serves. Each of these verbs is a function from JSON to JSON.
 
 An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. A
-subject is a pod or node that the agent has verified as a victim. A life is one run of a server's main process. The
-agent writes each fault to its own journal, so that it can undo it without the run.
+subject is a pod or node that the agent has verified as a victim, and a victim's `place` is that subject as JSON. A life
+is one run of a server's main process. The agent writes each fault to its own journal, so that its guardian can undo the
+fault when it expires or the run goes silent.
 """
 
 from __future__ import annotations
@@ -29,10 +30,13 @@ from chaosblink.system import processes
 LONGEST_TTL_S = 3600.0
 """The longest time to live that a run may ask for, in seconds."""
 Body = dict[str, Any]
+"""The JSON of a request or an answer."""
+FaultIdentity = tuple[str, list[tuple[str, int, float]]]
+"""A fault's name, and the name, pid and start time of each victim."""
 
 
 class Instances(Breakable, Protocol):
-    """The instances of an agent: `Subjects` with processes and packets."""
+    """The pods or nodes that an agent can break. `node.Subjects` explains the attributes."""
 
     run_addresses: list[str]
     peers: Places
@@ -48,20 +52,22 @@ Verify = Callable[[Body], Subject]
 """Verifies that a subject may be a victim (a pod is `namespace`, `name`, `uid`); FaultError otherwise."""
 
 
-def _guarded(_entry: Path) -> None:
+def _start_no_guardian(_entry: Path) -> None:
     """Do nothing: the agent's own guardian undoes the faults in its journal."""
 
 
 class Verbs:
     """An agent's verbs. FaultError for everything that it refuses or cannot do."""
 
-    def __init__(self, node: Instances, verify: Verify, arm: Callable[[Path], None] = _guarded) -> None:
+    def __init__(self, node: Instances, verify: Verify, arm: Callable[[Path], None] = _start_no_guardian) -> None:
         """`arm` starts a separate guardian where a killed agent would not be restarted."""
-        self._node, self._verify, self._arm = node, verify, arm
-        self._seen: dict[str, Subject] = {}
+        self._node = node
+        self._verify = verify
+        self._arm = arm
+        self._verified_subjects: dict[str, Subject] = {}
         self._lock = threading.RLock()  # one fault at a time, because two on one pod would undo each other
         self.known: dict[str, Callable[[Body], Any]] = {
-            "contact": lambda _: {},
+            "contact": lambda _: {},  # the run's heartbeat
             "lifetimes": self.lifetimes,
             "undo": self.undo,
             "residue": self.residue,
@@ -73,38 +79,46 @@ class Verbs:
         victims = []
         for asked in body["pods"]:
             subject = self._verify(asked)
-            self._seen[subject.uid] = subject
+            self._verified_subjects[subject.uid] = subject
             victim = snapshot(self._node, self._node.know(subject))
             victims.append({**asdict(victim), "place": asdict(subject)})
         return victims
 
     def undo(self, body: Body) -> list[str]:
         """Undo the open faults of this name on these victims; return one line each."""
-        wanted, done = _lives(body["fault"], victims_of(body)), []
+        wanted = _fault_identity(body["fault"], victims_of(body))
+        done = []
         with self._lock:
             for entry_file in journal.open_faults(self._node):
                 entry = journal.load(entry_file)
-                if _lives(entry.fault, entry.victims) == wanted:
+                if _fault_identity(entry.fault, entry.victims) == wanted:
                     done.append(undo(self._node, entry_file))
             if not done and traits.of(body["fault"]).disk == "full":
-                # The guardian was first, and may have restarted a server.
-                entries = map(journal.load, journal.folder(self._node).glob("*.json"))
-                matching = [entry for entry in entries if _lives(entry.fault, entry.victims) == wanted]
-                done = [entry.why for entry in sorted(matching, key=lambda entry: entry.expires)[-1:] if entry.why]
+                # The guardian has undone it already. If that restarted a server, the run must still learn of it.
+                return self._notes_of_last_undo(wanted)
         return done
+
+    def _notes_of_last_undo(self, wanted: FaultIdentity) -> list[str]:
+        """Return what the undo of the latest such fault has noted in the journal, if anything."""
+        entries = map(journal.load, journal.folder(self._node).glob("*.json"))
+        matching = [entry for entry in entries if _fault_identity(entry.fault, entry.victims) == wanted]
+        matching.sort(key=lambda entry: entry.expires)
+        return [matching[-1].why] if matching and matching[-1].why else []
 
     def residue(self, body: Body) -> list[str]:
         """Return the remains of a fault on the victims."""
         victims = victims_of(body)
         for victim in victims:
-            self._node.know(self._known(victim.place))
-        return driver.of(self._node, body["fault"], body["arguments"]).residue(victims)
+            self._node.know(self._verified_once(victim.place))
+        fault = driver.of(self._node, body["fault"], body["arguments"])
+        return fault.residue(victims)
 
     def inject(self, fault: str, body: Body) -> Body:
         """Verify the named victims and inject a fault into them."""
         return self._carry_out(fault, body, [self._verified(victim) for victim in victims_of(body)])
 
     def _carry_out(self, fault: str, body: Body, victims: list[Victim]) -> Body:
+        """Journal the fault and inject it; return the time of its first effect (`t0`) and the evidence (`proof`)."""
         ttl = float(body["ttl"])
         if not 0 < ttl <= LONGEST_TTL_S:
             raise FaultError(f"{fault}: the time to live must be between 0 and {LONGEST_TTL_S:g} s")
@@ -116,19 +130,22 @@ class Verbs:
         return {"t0": effect.t0, "proof": effect.proof}
 
     def _verified(self, victim: Victim) -> Victim:
-        """Return the victim with its verified place; FaultError unless it may be one and its processes are its own."""
+        """Return the victim with its verified place; FaultError if it is not allowed, or names another's processes."""
         instance = self._node.know(self._verify(victim.place))
-        own_pids, named = self._node.processes(instance), victim.processes.items()
-        if strangers := [pid for pid, tick in named if pid not in own_pids and processes.started(pid) == tick]:
+        own_pids = self._node.processes(instance)
+        strangers = [
+            pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.started(pid) == tick
+        ]
+        if strangers:
             raise FaultError(f"processes {strangers} are not those of {victim.instance}")
         return replace(victim, place=victim.place | asdict(self._node.subject(instance)))
 
-    def _known(self, asked: Body) -> Subject:
-        """Return a subject that was verified now or earlier in this life."""
+    def _verified_once(self, asked: Body) -> Subject:
+        """Return a subject, and verify it unless this agent has done so before."""
         uid = str(asked["uid"])
-        if uid not in self._seen:
-            self._seen[uid] = self._verify(asked)
-        return self._seen[uid]
+        if uid not in self._verified_subjects:
+            self._verified_subjects[uid] = self._verify(asked)
+        return self._verified_subjects[uid]
 
 
 def victims_of(body: Body) -> list[Victim]:
@@ -136,7 +153,7 @@ def victims_of(body: Body) -> list[Victim]:
     return [journal.victim_of(content) for content in body["victims"]]
 
 
-def _lives(fault: str, victims: list[Victim]) -> tuple[str, list[tuple[str, int, float]]]:
+def _fault_identity(fault: str, victims: list[Victim]) -> FaultIdentity:
     """Return what identifies a fault in the journal: its name and the lives of its victims."""
     return fault, sorted((victim.instance, victim.pid, victim.started) for victim in victims)
 
@@ -147,18 +164,24 @@ class PodVerbs(Verbs):
     def __init__(self, node: Node, verify: Verify) -> None:
         super().__init__(node, verify)
         self._pods = node
-        self.known["cpu"] = lambda body: node.usage([cast(Pod, self._known(asked)) for asked in body["pods"]])
+        self.known["cpu"] = self.cpu
         self.known["end-hold"] = self.end_hold
+
+    def cpu(self, body: Body) -> dict[str, tuple[float, int]]:
+        """Return the CPU seconds and resident bytes of the server in each of `pods`."""
+        return self._pods.usage([cast(Pod, self._verified_once(asked)) for asked in body["pods"]])
 
     def end_hold(self, body: Body) -> list[str]:
         """Let the kubelet restart victims that are held down; return those that it restarted in spite of that."""
         escaped = []
         with self._lock:
             for victim in victims_of(body):
-                with suppress(FaultError):  # the pod is gone, or the API is
-                    self._seen[victim.place["uid"]] = self._verify(victim.place)
-                instance = self._pods.know(cast(Pod, self._known(victim.place)))
-                if traits.of(body.get("fault", "")).silent:
+                # Read the current restart count. If the pod or the API is gone, the last known state must do.
+                with suppress(FaultError):
+                    self._verified_subjects[victim.place["uid"]] = self._verify(victim.place)
+                instance = self._pods.know(cast(Pod, self._verified_once(victim.place)))
+                died_behind_partition = traits.of(body.get("fault", "")).silent
+                if died_behind_partition:
                     self._pods.rejoin(instance)
                 if self._pods.is_held(instance):
                     if self._pods.subject(instance).restarts > victim.place["restarts"]:

@@ -4,6 +4,9 @@ Before anything is broken, a timer is armed on that host. It undoes the fault af
 or loses its connection. Commands such as `arm`, `aim` (find the server's processes), `undo` and `left` (print what
 remains of the fault) are shell functions from platforms/hosts/scripts.
 
+A victim is a server with its current main process (its life). Its `place` is stored in the journal of faults, and has
+the server's entry from the user's platform file. A fault's token is a random id that marks its files and rules.
+
 A fault is dated by this machine's clock alone: it happens between the sending of its command and the answer.
 """
 
@@ -61,20 +64,24 @@ class HostedFault:
     builds_on = ""
     """`kill`, `stop`, `pause` or `isolate`, if the servers must allow that for this fault."""
     _suffix = ""
-    """Another ending of the functions' names, for faults that share a script."""
+    """Replaces NAME in those functions' names, for faults that share a script."""
 
     def __init__(self, target: HostsTarget) -> None:
-        self._target, self.ttl = target, 1.0
+        self._target = target
+        self.ttl = 1.0
+        """Seconds after which the timer undoes the fault. The driver sets it before an injection."""
 
     @classmethod
     def refusal(cls, server: HostedServer) -> str:
         """Return what a server or its host lacks for this fault; empty if nothing."""
-        lacks = f"lacks_{cls._ending()}"
-        missing = cls.script and server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
-        return missing and f"{cls.name} of {server.name} needs {missing}"
+        if not cls.script:
+            return ""
+        lacks = f"lacks_{cls._function_suffix()}"
+        missing = server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
+        return f"{cls.name} of {server.name} needs {missing}" if missing else ""
 
     @classmethod
-    def _ending(cls) -> str:
+    def _function_suffix(cls) -> str:
         """Return the ending of the names of the fault's shell functions."""
         return cls._suffix or cls.name.replace("-", "_")
 
@@ -93,16 +100,21 @@ class HostedFault:
             raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
         if why := self._target.cannot_hit(instance.name, self.builds_on or self.name) or self.refusal(server):
             raise FaultError(why)
-        place = {"component": instance.component, "server": server.name, "entry": server.entry}
-        return Victim(instance.name, life.pid, life.started, {}, place | {"token": secrets.token_hex(4)})
+        place = {
+            "component": instance.component,
+            "server": server.name,
+            "entry": server.entry,
+            "token": secrets.token_hex(4),
+        }
+        return Victim(instance.name, life.pid, life.started, processes={}, place=place)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Arm every timer, then hit all victims at the same time."""
         with ExitStack() as connections:
-            shells = for_each(victims, lambda victim: self._armed(victim, connections))
-            ready = dict(zip((victim.instance for victim in victims), shells, strict=True))
+            shells = for_each(victims, lambda victim: self._open_armed_shell(victim, connections))
+            shell_of = dict(zip((victim.instance for victim in victims), shells, strict=True))
             asked = time.monotonic_ns()
-            hits = for_each(victims, lambda victim: self._hit(victim, ready[victim.instance]))
+            hits = for_each(victims, lambda victim: self._hit(victim, shell_of[victim.instance]))
         t0 = min(hit.earliest for hit in hits)
         proof = {
             "asked": asked,
@@ -114,26 +126,30 @@ class HostedFault:
         return Effect(self.name, victims, t0, proof)
 
     def revert(self, effect: Effect) -> None:
-        """Do what the timer would do, and end it."""
+        """Undo the fault now, and cancel the timers."""
         for_each(effect.victims, self._undo)
 
     def residue(self, victims: list[Victim]) -> list[str]:
+        """Return a line for each trace of the fault that remains on the victims' hosts."""
         outputs = for_each(victims, lambda victim: self._run(victim, "left"))
-        return [
-            f"{one.instance}: {line}" for one, text in zip(victims, outputs, strict=True) for line in text.splitlines()
-        ]
+        lines = []
+        for victim, output in zip(victims, outputs, strict=True):
+            lines += [f"{victim.instance}: {line}" for line in output.splitlines()]
+        return lines
 
     def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
-        """Do what takes time before the fault."""
+        """Find the server's processes beforehand, so that the fault itself is quick and can be dated exactly."""
         shell.run("aim")
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        return proven_by_script(self._target, victim, shell, self._ending())
+        return proven_by_script(self._target, victim, shell, self._function_suffix())
 
-    def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
+    def _open_armed_shell(self, victim: Victim, connections: ExitStack) -> Shell:
         """Return a new shell on the victim's host, in which the timer is armed and the fault is prepared."""
-        server, definitions = server_of_victim(victim), self._definitions(victim)
+        server = server_of_victim(victim)
+        definitions = self._definitions(victim)
         shell = connections.enter_context(server.connect())
+        # The timer runs in a shell of its own, so it gets all function definitions as text.
         for_timer = assigned(everything=server.functions() + definitions)
         shell.run(f'{definitions}{for_timer}arm {math.ceil(self.ttl)} "$everything"')
         self._prepare(victim, shell)
@@ -143,24 +159,26 @@ class HostedFault:
         self._run(victim, "undo", UNDOING_S)
 
     def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
-        """Run a command of the undo. Its answer may quote a server's output, and so a secret."""
+        """Run one of the fault's shell functions. Its output is redacted, because it may quote a server's log."""
         shell = server_of_victim(victim).shell
         output = shell.run(f"{self._definitions(victim)}{command} || echo {FAILED}", within)
         lines = [after_start.redacted_tail(line, self._target) for line in output.removesuffix(FAILED).splitlines()]
         if output.endswith(FAILED):
-            raise Failed(f"{shell.host}: {'; '.join(lines[-3:]) or f'{command} has failed'}")
+            why = "; ".join(lines[-3:]) or f"{command} has failed"
+            raise Failed(f"{shell.host}: {why}")
         return "\n".join(lines)
 
     def _definitions(self, victim: Victim) -> str:
         """Return the fault's shell text. The token tells this fault's files and rules from those of others."""
-        identity = {"token": victim.place["token"], "fault": self._ending()}
+        identity = {"token": victim.place["token"], "fault": self._function_suffix()}
         return f"{assigned(**self.variables() | identity)}{self.script}\n"
 
 
 def proven_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> Hit:
-    """Call a script's `inject_` function, and wait until its `proof_` function prints evidence."""
-    sent, shown = timed(shell, f"inject_{ending}").earliest, f"it has an effect on {victim.instance}"
-    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, shown, every=0.1)
+    """Call the shell function `inject_ENDING`, and wait until `proof_ENDING` prints evidence."""
+    sent = timed(shell, f"inject_{ending}").earliest
+    awaited = f"it has an effect on {victim.instance}"
+    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_S, awaited, every=0.1)
     return Hit(sent, time.monotonic_ns(), {"evidence": after_start.redacted_tail(evidence, target)})
 
 

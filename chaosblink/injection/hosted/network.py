@@ -1,13 +1,17 @@
 """Plans and applies the firewall rules that cut off, or slow down, one server on a host.
 
-This implements `faults.verbs.Network`, whose docstrings explain the methods. What is cut depends on the server:
+This implements `faults.verbs.Network`. A fault calls one of the `plan_` methods, then `apply`, and then the `prove_`
+methods, which add to `evidence`. What is cut depends on the server:
 
 - A container: its whole network namespace.
 - A server with a machine of its own (`cuts` is "machine"): that machine, except for our ssh login and its network
   disks. The rules are on trial at first: the host removes them unless the run confirms that ssh still works.
 - A server that shares its machine (`cuts` is "processes"): only its own sockets, matched by a control group.
 
-Commands such as `cut_off` and `gather` are shell functions from platforms/hosts/scripts.
+A partition may spare the clients: the run's own, and the user's proxies and applications (the `ClientSide`).
+
+The commands are shell functions from platforms/hosts/scripts. `cut_off` loads the rules, `roots` prints a server's top
+processes, and `gather` moves processes into a control group. `$connection` is the value of SSH_CONNECTION.
 """
 
 from __future__ import annotations
@@ -42,7 +46,9 @@ class HostedNetwork:
 
     def __init__(self, target: HostsTarget, victim: Victim, shell: Shell, definitions: str) -> None:
         """`definitions` is the fault's shell text, which a shell in another network needs again."""
-        self._target, self._shell, self._definitions = target, shell, definitions
+        self._target = target
+        self._shell = shell
+        self._definitions = definitions
         self.victim = victim
         self.evidence: dict[str, Any] = {}
         self._server = server_of_victim(victim)
@@ -58,43 +64,59 @@ class HostedNetwork:
         return next(each for each in self._target.instances() if each.name == self.victim.instance)
 
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
-        self._directions, self._cuts_clients = rules.directions(inbound, outbound), clients
-        has_clients = not clients and any(one.is_client is not False for one in self._target.parts.values())
-        side = ClientSide(self._target, self.instance) if has_clients else None
-        cut = self._cut(side)
+        """Plan to drop all packets, or all but the clients', and find the connections that will prove it."""
+        self._directions = rules.directions(inbound, outbound)
+        self._cuts_clients = clients
+        # `is_client` is None if the platform file leaves it open, and such servers may be clients too.
+        may_spare_proxies = not clients and any(part.is_client is not False for part in self._target.parts.values())
+        client_side = ClientSide(self._target, self.instance) if may_spare_proxies else None
+        cut = self._rules(client_side)
         spared = cut.openings if isinstance(cut, rules.NetworkCut) else ()
         group = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
-        self._proof = PartitionProof(self._target, self.victim.instance, clients, spared, group, side)
-        self._load(cut.variables())
+        self._proof = PartitionProof(self._target, self.victim.instance, clients, spared, group, client_side)
+        self._prepare_shell(cut.variables())
 
     def plan_share(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
-        self._directions, self._needs_trial = directions, self._needs_trial and not queue
-        cut, spared = replace(self._cut(None), percent=percent, queue=queue), []
-        if isinstance(cut, rules.NetworkCut):  # the server keeps its floating address
-            cut, spared = replace(cut, outer=()), ["lo", *cut.inner]
-        self._load(cut.variables() | {"spared_devices": " ".join(spared)})
+        """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
+        self._directions = directions
+        if queue:  # a delay drops nothing, so it cannot cut ssh
+            self._needs_trial = False
+        cut = replace(self._rules(client_side=None), percent=percent, queue=queue)
+        spared_devices = []
+        if isinstance(cut, rules.NetworkCut):
+            cut = replace(cut, outer=())  # ARP goes on, so the server keeps a floating address that it has
+            spared_devices = ["lo", *cut.inner]
+        self._prepare_shell(cut.variables() | {"spared_devices": " ".join(spared_devices)})
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
-        peers = [self._target.servers[name][1] for name in followers]
+        """Plan to drop what the victim sends on its open connections to these servers."""
+        peers = [server for _component, server in (self._target.servers[name] for name in followers)]
         if not (connections := reach.connections_between(self._server, self._network, peers)):
             raise FaultError(f"{self.victim.instance} {NOT_CONNECTED}")
-        self._load(rules.ConnectionCut(self._token, connections).variables())
+        self._prepare_shell(rules.ConnectionCut(self._token, connections).variables())
 
     def apply(self) -> Span:
+        """Load the planned rules, and return the interval in which that happened."""
         if self._needs_trial:
             return Span(_cut_on_trial(self._shell), time.monotonic_ns())
         return timed(self._shell, "cut_off")
 
     def prove_drop(self, after: int, within: float) -> Span:
-        """Ask for no drop if connections have proven the partition: another victim's rules may drop all packets."""
-        if "unreachable" in self.evidence and (self.instance.port or self.evidence["unreachable"]):
+        """Wait for the first dropped packet, and return the interval in which it was dropped.
+
+        This is skipped if failed connections have proven the partition, because another victim's rules may drop every
+        packet before this one's can.
+        """
+        partition_was_checked = "unreachable" in self.evidence
+        # That check has tried the server's port, if it has one, and the routes to its peers.
+        if partition_was_checked and (self.instance.port or self.evidence["unreachable"]):
             return Span(after, time.monotonic_ns())
         within = max(within, PROOF_S)
         self.evidence |= first_drop(self.victim.instance, lambda: int(self.run("dropped")), after, within, every=0.01)
         return Span(self.evidence["first_drop_after"], self.evidence["first_drop_before"])
 
     def prove_partition(self) -> None:
-        """Prove it only once, because a server that has been killed since answers nothing."""
+        """Prove that the connections fail now. A second call does nothing, because the server may be dead by then."""
         if self._proof:
             self.evidence |= self._proof.evidence()
         self._proof = None
@@ -102,79 +124,104 @@ class HostedNetwork:
     def run(self, commands: str) -> str:
         return self._shell.run(commands)
 
-    def _load(self, variables: dict[str, str]) -> None:
+    def _prepare_shell(self, variables: dict[str, str]) -> None:
         """Bring the shell into the victim's network, where `cut_off` then applies the rules."""
         if isinstance(self._server, Container):
             self._shell.enter("in_network")
         self._shell.run(f'{self._definitions}{assigned(**variables)}eval "$firewall"')
 
-    def _cut(self, side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
-        return self._process_cut(side) if self._network.get("cuts") == "processes" else self._network_cut(side)
+    def _rules(self, client_side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
+        if self._network.get("cuts") == "processes":
+            return self._process_cut(client_side)
+        return self._network_cut(client_side)
 
-    def _network_cut(self, side: ClientSide | None) -> rules.NetworkCut:
-        """Return the rules for a whole container or machine. `side` has the proxies that may still connect."""
-        instance, network, shell = self.instance, self._network, self._shell
+    def _network_cut(self, client_side: ClientSide | None) -> rules.NetworkCut:
+        """Return the rules for a whole container or machine."""
+        instance = self.instance
         on_same_node = [each for each in self._target.instances() if each.node == instance.node]
         cut = rules.NetworkCut(
             self._token,
             self._directions,
-            self._clients(),
-            sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
-            outer=reach.silenced_devices(self._server, network),
+            clients=self._spared_client_addresses(),
+            ports=sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
+            outer=reach.silenced_devices(self._server, self._network),  # the devices on which ARP stops too
         )
-        if side and side.addresses:
-            ports = sorted({*cut.ports, *side.victim.listening()})
-            cut = replace(
-                cut, for_proxies=[rules.Opening("tcp", one, port) for one in side.addresses for port in ports]
-            )
-        if network.get("cuts") != "machine":
-            return replace(cut, announced=sorted(reach.view_of(instance, self._server, network).addresses))
-        needed = lifelines.find(shell)
-        served = {each.address for each in on_same_node} if cut.clients else set()
+        if client_side and client_side.addresses:
+            ports = sorted({*cut.ports, *client_side.victim.listening()})
+            openings = [rules.Opening("tcp", address, near=port) for address in client_side.addresses for port in ports]
+            cut = replace(cut, for_proxies=openings)
+        if self._network.get("cuts") == "machine":
+            return self._spare_lifelines(cut, on_same_node)
+        own_addresses = reach.view_of(instance, self._server, self._network).addresses
+        return replace(cut, announced=sorted(own_addresses))
+
+    def _spare_lifelines(self, cut: rules.NetworkCut, on_machine: list[Instance]) -> rules.NetworkCut:
+        """Return a machine's rules with exceptions for what it must not lose: our ssh login and its network disks."""
+        needed = lifelines.find(self._shell)
+        used_by_clients = {each.address for each in on_machine} if cut.clients else set()
         return replace(
             cut,
-            ssh_port=int(shell.run('echo "$connection"').split()[3]),  # the last word of SSH_CONNECTION
+            ssh_port=int(self._shell.run('echo "$connection"').split()[3]),  # the last word of SSH_CONNECTION
             openings=needed.openings,
             inner=needed.inner,
             outer=[device for device in cut.outer if device not in needed.inner],
-            announced=sorted({*needed.addresses, *filter(lifelines.is_address, served)}),
+            # The machine still answers ARP for these addresses.
+            announced=sorted({*needed.addresses, *filter(lifelines.is_address, used_by_clients)}),
         )
 
-    def _process_cut(self, side: ClientSide | None) -> rules.ProcessCut:
-        """Put the server's processes into a control group, and likewise those of each client on its machine."""
+    def _process_cut(self, client_side: ClientSide | None) -> rules.ProcessCut:
+        """Return the rules for a server that shares its machine.
+
+        This puts the server's processes into a control group, and likewise those of each spared client on that machine.
+        """
         shell = self._shell
-        is_here = self._network["id"] == own_network_id()
-        roots = self._client_processes(side, is_here) | {"server": "$(roots)"}
+        run_is_here = self._network["id"] == own_network_id()
+        roots = self._client_processes(client_side, run_is_here) | {"server": "$(roots)"}  # the server comes last
         paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in roots.items()]
-        members = [{*map(int, shell.run(f'{assigned(group=path)}members "$group"').split())} for path in paths]
+        pids_of_groups = [self._pids_in_group(path) for path in paths]
         mount = shell.run("cgroups")
-        sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
-        *friends, server = (
-            rules.Group(path, mount, [each for each in sockets if each.pids & pids])
-            for path, pids in zip(paths, members, strict=True)
-        )
-        clients = ([] if is_here else self._clients()) + (side.addresses if side else [])
-        server_pids = members[-1]
-        datagrams = [each for each in rules.sockets(shell.run("ss -Huanp 2>/dev/null")) if each.pids & server_pids]
-        return rules.ProcessCut(self._token, self._directions, server, friends, clients, datagrams)
+        tcp_sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
+        groups = []
+        for path, group_pids in zip(paths, pids_of_groups, strict=True):
+            groups.append(rules.Group(path, mount, [each for each in tcp_sockets if each.pids & group_pids]))
+        *client_groups, server_group = groups
 
-    def _client_processes(self, side: ClientSide | None, run_is_here: bool) -> dict[str, str]:
+        run_addresses = [] if run_is_here else self._spared_client_addresses()
+        proxy_addresses = client_side.addresses if client_side else []
+        udp_sockets = rules.sockets(shell.run("ss -Huanp 2>/dev/null"))
+        server_pids = pids_of_groups[-1]
+        return rules.ProcessCut(
+            self._token,
+            self._directions,
+            server=server_group,
+            friends=client_groups,
+            clients=run_addresses + proxy_addresses,
+            datagrams=[each for each in udp_sockets if each.pids & server_pids],
+        )
+
+    def _pids_in_group(self, path: str) -> set[int]:
+        listed = self._shell.run(f'{assigned(group=path)}members "$group"')
+        return {int(pid) for pid in listed.split()}
+
+    def _client_processes(self, client_side: ClientSide | None, run_is_here: bool) -> dict[str, str]:
         """Return the root pids of each client on the victim's machine that is spared, by group name."""
+        # In a child process of the run, HOLDER begins with the run's pid.
         run_pid = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
         roots = {"run": str(run_pid)} if run_is_here and not self._cuts_clients else {}
-        for number, client in enumerate(side.beside if side else ()):
+        for number, client in enumerate(client_side.beside if client_side else ()):
             if pids := [word for word in client.server.shell.run("roots || :").split() if word.isdecimal()]:
                 roots[f"client{number}"] = " ".join(pids)
         return roots
 
-    def _clients(self) -> list[str]:
+    def _spared_client_addresses(self) -> list[str]:
         """Return the addresses from which the victim may see the run's clients; none if they are cut off too."""
         if self._cuts_clients:
             return []
-        by_ssh = self._shell.run('echo "$connection"').split()[:1]
-        by_ssh = [one for one in by_ssh if not any(each.is_at(one) for each in self._target.instances())]  # a jump host
-        addresses = [_source_towards(self.instance), *by_ssh, *self._server.gateways()]
-        return sorted({address.partition("%")[0] for address in addresses})
+        ssh_source = self._shell.run('echo "$connection"').split()[:1]  # empty without ssh
+        # If we log in through one of the servers as a jump host, that server must still be cut off.
+        ssh_source = [one for one in ssh_source if not any(each.is_at(one) for each in self._target.instances())]
+        addresses = [_source_towards(self.instance), *ssh_source, *self._server.gateways()]
+        return sorted({address.partition("%")[0] for address in addresses})  # without the zone of `fe80::1%eth0`
 
 
 def _source_towards(instance: Instance) -> str:
@@ -191,9 +238,9 @@ def _cut_on_trial(shell: Shell) -> int:
         sent, _ = timed(shell, "cut_off", TRIAL_S)
         shell.run(f"echo {'x' * 2**14}", TRIAL_S)  # small packets may pass where large ones do not
         shell.run("confirm", TRIAL_S)
-    except Failed:
+    except Failed:  # the host has answered, so ssh works
         raise
-    except PlatformError:
+    except PlatformError:  # no answer
         why = "so it takes a way that the suite does not know; connect without a tunnel"
         raise FaultError(f"the partition of {shell.host} also cut its ssh connection, {why}") from None
     return sent

@@ -1,8 +1,12 @@
 """Kills, freezes, stops and traces one server on a host, through the shell that has armed the fault's undo timer.
 
-This implements `faults.verbs.Servers`, whose docstrings explain the methods. The commands are shell functions from
-platforms/hosts/scripts. `aim` finds the server's processes, `hold` keeps its supervisor from restarting it, and
-`note_dependants` records what must be started again with it. `evidence` is the victim's part of the fault's proof.
+This implements `faults.verbs.Servers`. A fault's `hit` calls these methods, and each returns the interval in which it
+took effect. The fault's `leaves` are the states that it leaves behind, such as DEAD or FROZEN. `evidence` is the
+victim's part of the fault's JSON record.
+
+The commands are shell functions from platforms/hosts/scripts. `aim` finds the server's processes, `hold` keeps its
+supervisor from restarting it, and `note_dependants` records what must be started again with it. `folder` prints the
+fault's own folder on the host.
 """
 
 from __future__ import annotations
@@ -43,7 +47,10 @@ class OnHost:
     """One victim on its host. Each victim of a fault has its own object and its own thread."""
 
     def __init__(self, target: HostsTarget, fault: ServerFault, network: HostedNetwork, shell: Shell) -> None:
-        self._target, self._fault, self._network, self._shell = target, fault, network, shell
+        self._target = target
+        self._fault = fault
+        self._network = network
+        self._shell = shell
         self._victim = network.victim
         self._name = self._victim.instance
         self._dies_last = dies_last(fault, self._victim)
@@ -51,33 +58,39 @@ class OnHost:
         self.networks = [network]
 
     def prepare(self) -> None:
-        """Let the fault plan, and find the processes, so that its moment is known more exactly."""
-        leaves, shell = {*self._fault.leaves}, self._shell
-        if leaves & {Leftover.DEAD, Leftover.STOPPED, Leftover.TRACED}:
-            shell.run("note_dependants")
+        """Do the slow steps beforehand, so that the fault itself is quick and can be dated exactly."""
+        leaves = set(self._fault.leaves)
+        may_need_restart = leaves & {Leftover.DEAD, Leftover.STOPPED, Leftover.TRACED}
+        if may_need_restart:
+            self._shell.run("note_dependants")
         if self._fault.stays_down:
-            shell.run("hold")
+            self._shell.run("hold")
         self._fault.prepare(self)
-        if leaves - {Leftover.PARTITION, Leftover.RULES} and not self._dies_last:
-            shell.run("aim")
+        hits_processes = leaves - {Leftover.PARTITION, Leftover.RULES}
+        if hits_processes and not self._dies_last:
+            self._shell.run("aim")
         if Leftover.TRACED in leaves:
             self._plan_trace()
 
     def halt(self) -> None:
-        if self._dies_last:  # this shell is in the container's network by now, so `kill` freezes the container
+        """Freeze the server without waiting for the effect, as the first step of a power-off."""
+        if self._dies_last:
+            # Our shell has entered the container's network, and cannot pause it. `_kill_behind_partition` does that.
             self.evidence["frozen_at"] = time.monotonic_ns()
         else:
             self.evidence["frozen_at"] = timed(self._shell, "freeze").earliest
 
     def freeze(self) -> Span:
-        """A container is paused, and other servers' processes get SIGSTOP."""
+        """Pause a container, or send SIGSTOP to another server's processes, and wait for the effect."""
         span = timed(self._shell, "freeze")
         _prove(self._shell, "is_frozen", f"{self._name} is frozen")
         self.evidence["frozen_at"] = span.earliest
         return span
 
     def kill(self) -> Span:
-        self.evidence["held_down"] = held = self._fault.stays_down
+        """Kill the server, keep it down if the fault says so, and wait until it is gone."""
+        held = self._fault.stays_down
+        self.evidence["held_down"] = held
         if kills_behind_partition(self._fault):
             return self._kill_behind_partition()
         span = timed(self._shell, "kill_all")
@@ -95,20 +108,23 @@ class OnHost:
         return Span(asked, self.evidence["gone_at"])
 
     def trace(self) -> Span:
-        hit = proven_by_script(self._target, self._victim, self._shell, Leftover.TRACED.value)
+        """Attach strace, and wait until it has failed or delayed one system call."""
+        hit = proven_by_script(self._target, self._victim, self._shell, ending=Leftover.TRACED.value)
         self.evidence |= hit.proof
-        if not self._fault.variables(self._victim)["calls"]:
+        if self._fills_disk():  # the plan's second line says how our imitation differs from a real full disk
             self.evidence["differs"] = self._shell.run('sed -n 2p "$(folder)/plan"')
         return Span(hit.earliest, hit.latest)
 
     def check_clients(self) -> None:
+        """Let the fault check its effect on the run's clients, and show the user any remark that it has."""
         instance = self._network.instance
         if instance.port and (remark := self._fault.check_clients(self._target, instance)):
             journal.mark("mark", {"text": remark, journal.TO_USER: True})
 
     def _kill_behind_partition(self) -> Span:
-        """Prove the partition first, which needs the open ports of the frozen server."""
-        asked, on_host = time.monotonic_ns(), self._shell
+        """Prove the partition while the frozen server's ports are still open, and only then kill the server."""
+        asked = time.monotonic_ns()
+        on_host = self._shell
         if self._dies_last:
             on_host = server_of_victim(self._victim).shell
             on_host.run("freeze")
@@ -123,12 +139,17 @@ class OnHost:
     def _plan_trace(self) -> None:
         """Write the file `plan` on the host. For a full disk, it lists the calls and files that strace must fail."""
         self._shell.run(': >"$(folder)/plan"')
-        if not self._fault.variables(self._victim)["calls"]:
+        if self._fills_disk():
             self._shell.run('all_pids >"$(folder)/pids"; plan_full_disk >"$(folder)/plan" || :')
             self._shell.run("note_sandbox")
-            if not self._shell.run("planned_files"):  # its sockets would fail too
+            if not self._shell.run("planned_files"):  # without a list of files, strace would fail writes to sockets too
                 raise FaultError(f"{self._name} {NO_FILES}")
+
+    def _fills_disk(self) -> bool:
+        """Return whether the fault is a full disk, which leaves the choice of system calls to the server's product."""
+        return not self._fault.variables(self._victim)["calls"]
 
 
 def _prove(shell: Shell, condition: str, what: str, within: float = EFFECT_S) -> None:
+    """Wait until the shell command `condition` succeeds; Timeout, which names `what`, if it does not."""
     until(lambda: shell.succeeds(condition), within, what, every=0.05)
