@@ -1,7 +1,11 @@
 """Finds and reads experiments: Chaos Toolkit files in `experiments/` or anywhere else.
 
 An `Experiment` holds a file's content, and what a run must know about it beforehand, such as its faults and the
-component that they hit. In a file, a step's `provider` says which function or command the step runs.
+component (kind of server) that they hit. In a file, a step's `provider` says which function or command the step runs,
+and its `victim` selects the servers, as in `COMPONENT/primary`. Our own settings are in the file's `extensions`.
+
+A *shared method* is a template for a file's steps (`methods`). A *storm* injects waves of random faults. A *staged*
+action acts a second time at a stage of the failover. A *local* platform is one that we have started on this machine.
 """
 
 from __future__ import annotations
@@ -96,6 +100,11 @@ class Experiment:
     """What the platform file lacks for it; the resolver notes this."""
 
     @property
+    def has_file(self) -> bool:
+        """Whether it was read from a file. For a generated experiment, `file` is only its name."""
+        return bool(self.file.suffix)
+
+    @property
     def takes_a_node(self) -> bool:
         """Whether it breaks a whole node with everything that runs there."""
         return any(map(faults.takes_a_node, self.faults))
@@ -118,10 +127,14 @@ class Experiment:
     @property
     def argument(self) -> str:
         """Its name on a command line, valid in any current folder."""
-        return self.called or (self.name if known().get(self.name) == self.file else str(self.file))
+        if self.called:
+            return self.called
+        is_installed = known().get(self.name) == self.file
+        return self.name if is_installed else str(self.file)
 
     def write(self, file: Path) -> Path:
         """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
+        # If this process has dropped variables of the user's shell, the experiment's commands must get them back.
         content = as_callers(self.content) if for_commands() else dict(self.content)
         if CONTROL not in [control.get("provider") for control in content.get("controls", ())]:
             ours = {"name": "keep off a platform that is not ready", "provider": CONTROL}
@@ -154,12 +167,14 @@ def read(
     """
     try:
         content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
+        # YAML values are read with their original text. `scalars.meant` returns what they mean, None for an empty one.
         if not isinstance(content, dict) or not content:
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
         content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
         experiment_parts.upgrade(content)
-        return parsed(file, with_variables(_completed(file, content, description), variables, var_files))
+        content = _completed(file, content, description)
+        return parsed(file, with_variables(content, variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -179,7 +194,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
     tags = tuple(map(str, content.get("tags", ())))
     our_actions = _our_actions(file, content)
-    content = by_environment(content, file)
+    content = by_environment(content, file)  # moves its secrets into environment variables
     victims, configuration = experiment_parts.victims(file, content, our_actions)
     content = experiment_parts.reworded(content, our_actions, configuration)
     component = _component(file, tags, victims)
@@ -193,7 +208,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
         raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
     providers = [step["provider"] for step in experiment_parts.steps(file, content)]
-    storms = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
+    storm_lengths = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
     in_set = re.search(r"@(\d+)", victims[0]) if victims else None
     return Experiment(
         file.stem,
@@ -209,7 +224,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         kind_cores=experiment_parts.setting(file, extensions, "kind_cores", scalars.whole, 0),
         local_because=str(extensions.get("local_because", "")),
         also_used=also_used,
-        storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
+        storm_s=whole_number(f"{file}: seconds", storm_lengths[0], WAVE_S, LONGEST_S) if storm_lengths else 0,
         redis_wait=redis_wait,
         staging=next(iter(stagings), None),
         hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
@@ -228,9 +243,13 @@ def _our_actions(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def _injected_faults(our_actions: list[dict[str, Any]], stagings: list[Staging]) -> frozenset[str]:
-    """Return the faults of these actions. An action that is no fault's name, like `pause_briefly`, begins with one."""
-    names = {name for each in our_actions for name in each["func"].replace("_", "-").split("-then-")} - {"staged"}
-    names |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
+    """Return the faults that these actions inject, which their functions' names tell."""
+    names: set[str] = set()
+    for action in our_actions:
+        names.update(action["func"].replace("_", "-").split("-then-"))  # `lag_then_kill` injects two
+    names.discard("staged")  # this action takes its faults as arguments
+    names |= {fault for staging in stagings for fault in (staging.fault, staging.then) if fault != REVERT}
+    # Any other action begins with its fault's name, as `pause_briefly` does.
     return frozenset(name if name in faults.names() else name.partition("-")[0] for name in names)
 
 
@@ -273,9 +292,10 @@ def find(
     description: Description | None = None,
 ) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
-    files, path = known(), Path(name_or_path)
-    places = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS / path]
-    file = next((place.absolute() for place in places if place.is_file()), None)
+    files = known()
+    path = Path(name_or_path)
+    candidates = [files.get(name_or_path, path), ROOT / path, EXPERIMENTS / path]
+    file = next((each.absolute() for each in candidates if each.is_file()), None)
     if file is None:
         hint = did_you_mean(path.stem, files) or "; `chaosblink run --list` lists all"
         if "://" in name_or_path:
@@ -296,7 +316,8 @@ def find(
 def _check_actions(experiment: Experiment) -> None:
     """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
     for provider in (step["provider"] for step in experiment_parts.steps(experiment.file, experiment.content)):
-        if provider.get("module") == actions.__name__ and not hasattr(actions, name := str(provider.get("func"))):
+        name = str(provider.get("func"))
+        if provider.get("module") == actions.__name__ and not hasattr(actions, name):
             installed = vars(actions)["__all__"]
             hint = did_you_mean(name, installed) or f"; there are {', '.join(installed)}"
             if _BLINKCHAMBER_ACTIONS.fullmatch(name):
@@ -314,11 +335,13 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
         return [with_storm_of(find("storm"), seconds)]
     if not options.experiments:
         promised = {name for promise in promises.load() for name in promise.experiments}
-        return [
-            each
-            for each in every(complain)
-            if (each.name in promised if each.broken else options.everything or DEFAULT in each.tags)
-        ]
+
+        def is_wanted(each: Experiment) -> bool:
+            if each.broken:
+                return each.name in promised
+            return options.everything or DEFAULT in each.tags
+
+        return list(filter(is_wanted, every(complain)))
     experiments = named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
     check_used(options.variables, [each.file for each in experiments], complain, options.var_files)
     return experiments
@@ -352,7 +375,8 @@ def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
     """Return a storm with another length."""
     content = deepcopy(usual.content)
     content["method"][0]["provider"]["arguments"]["seconds"] = seconds
-    return replace(usual, content=content, storm_s=seconds, seconds=usual.seconds * seconds // usual.storm_s)
+    scaled_round_s = usual.seconds * seconds // usual.storm_s
+    return replace(usual, content=content, storm_s=seconds, seconds=scaled_round_s)
 
 
 def table(complain: Callable[[str], None], experiments: list[Experiment] | None = None) -> str:

@@ -32,25 +32,31 @@ SECRET = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?ke
 """Names of arguments, headers and configuration whose values are secrets."""
 REFERENCE = re.compile(r"\$[{\w]")
 """Matches a reference that the toolkit replaces with a configuration value or a secret."""
+_CARRIABLE = re.compile(rf"(?a)(?!{OURS}|PATH$|\d)\w+")
+"""Matches the names that a shell can export, except for PATH and our own."""
 EMBEDDED_SECRET = re.compile(
     r"""(://[^/\s:@]*:(?=[^/\s]*@) | \b(?:Bearer|Basic)[ ] | --(?:password|token)[ ]
     | (?:passw(?:or)?d|secret|token|api.?key)(?:=|:[ ]))
     ((?!Bearer[ ]|Basic[ ])[^\s'"&$@;\\]+)""",
     re.IGNORECASE | re.VERBOSE,
 )
-"""A secret within a URL or a command line (group 2), after the text that gives it away (group 1)."""
+"""A secret within a URL or a command line (group 2), after the text that gives it away (group 1).
+
+Examples: `://user:SECRET@host`, `Bearer SECRET`, `--token SECRET` and `password=SECRET`.
+"""
 _numbers = itertools.count(1)
 
 
 def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple[str, ...]) -> dict[str, Any]:
     """Return the experiment with the values of `--var-file` and `--var`, as `chaos run` takes them; later ones win."""
-    configuration, secrets = dict(content.get("configuration", {})), dict(content.get("secrets", {}))
+    configuration = dict(content.get("configuration", {}))
+    secrets = dict(content.get("secrets", {}))
     for file in map(Path, files):
-        given = variables.of_file(file, configuration)
-        configuration |= given["configuration"]
-        for group, entries in given.get("secrets", {}).items():
-            before = secrets.get(group)
-            mergeable = all(isinstance(each, dict) and "type" not in each for each in (before, entries))
+        blocks_of_file = variables.of_file(file, configuration)
+        configuration |= blocks_of_file["configuration"]
+        for group, entries in blocks_of_file.get("secrets", {}).items():
+            # A mapping with a `type` is one reference, for example to Vault, and can only be replaced as a whole.
+            mergeable = all(isinstance(each, dict) and "type" not in each for each in (secrets.get(group), entries))
             secrets[group] = {**secrets[group], **entries} if mergeable else entries
     for pair in pairs:
         name, equals, _ = pair.partition("=")
@@ -70,12 +76,13 @@ def for_commands() -> dict[str, str]:
 
 
 def _carriers() -> dict[str, str]:
-    """Map each variable of the caller that this process dropped or changed to the variable that carries its value."""
-    return {
-        name: f"{SECRETS if SECRET.search(name) else CARRIED}{name}"
-        for name, value in CALLERS.items()
-        if os.environ.get(name) != value and re.fullmatch(rf"(?a)(?!{OURS}|PATH$|\d)\w+", name)
-    }
+    """Map each variable of the caller that this process dropped or changed to a new name that carries its value."""
+    carriers = {}
+    for name, value in CALLERS.items():
+        if os.environ.get(name) != value and _CARRIABLE.fullmatch(name):
+            prefix = SECRETS if SECRET.search(name) else CARRIED  # our control hides the values with the first prefix
+            carriers[name] = f"{prefix}{name}"
+    return carriers
 
 
 def as_callers(node: Any) -> Any:
@@ -90,12 +97,13 @@ def as_callers(node: Any) -> Any:
         return node
     if node.get("type") != "process" or "path" not in node:
         return {name: value if name == "arguments" else as_callers(value) for name, value in node.items()}
-    start = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carriers().items())
+    exports = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carriers().items())
+    # The toolkit takes a command's arguments as one text for a shell, as a mapping of options, or as a list.
     arguments = node.get("arguments") or []
     if isinstance(arguments, str):
-        return node | {"path": "sh", "arguments": ["-c", f"{start}{shlex.quote(node['path'])} {arguments}"]}
+        return node | {"path": "sh", "arguments": ["-c", f"{exports}{shlex.quote(node['path'])} {arguments}"]}
     words = [word for pair in arguments.items() for word in pair] if isinstance(arguments, dict) else arguments
-    return node | {"path": "sh", "arguments": ["-c", f'{start}exec "$@"', "sh", node["path"], *words]}
+    return node | {"path": "sh", "arguments": ["-c", f'{exports}exec "$@"', "sh", node["path"], *words]}
 
 
 def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
@@ -111,7 +119,7 @@ def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
     rewritten["secrets"] = references.secrets(content.get("secrets", {}), rewritten["configuration"])
     if references.literals:
         rewritten["secrets"][LITERALS] = references.literals
-    return {key: value for key, value in rewritten.items() if value or key in content}
+    return {key: value for key, value in rewritten.items() if value or key in content}  # adds no empty block
 
 
 class _References:
@@ -127,6 +135,7 @@ class _References:
         return {name: self._setting(value, bool(SECRET.search(name))) for name, value in entries.items()}
 
     def _setting(self, value: Any, secret: bool) -> Any:
+        """Return one entry of `configuration`, replaced if it is a secret or contains one."""
         if isinstance(value, str):
             return self._export(value, secret) if secret or EMBEDDED_SECRET.search(value) else value
         return self.activities(self._copied_variable(value, secret))
@@ -141,15 +150,20 @@ class _References:
         return self._export(str(entry), secret=True) if is_literal else self._copied_variable(entry, secret=True)
 
     def activities(self, node: Any, in_arguments: bool = False) -> Any:
-        """Return the activities with the secrets in their arguments, headers and URLs replaced by references."""
+        """Return the activities with the secrets in their arguments, headers and URLs replaced by references.
+
+        `node` is any part of them, and `in_arguments` says that it lies below one of those three keys.
+        """
         if isinstance(node, str) and in_arguments:
             return EMBEDDED_SECRET.sub(lambda match: match[1] + self._reference_to(match[2]), node)
         if isinstance(node, list):
-            after_option = [False, *(bool(re.fullmatch("--(password|token)", str(each))) for each in node)]
-            return [
-                self._value(each, in_arguments, is_secret=in_arguments and follows)
-                for each, follows in zip(node, after_option, strict=False)
-            ]
+            words = []
+            previous = ""
+            for word in node:
+                follows_secret_option = previous in ("--password", "--token")
+                words.append(self._value(word, in_arguments, is_secret=in_arguments and follows_secret_option))
+                previous = str(word)
+            return words
         if isinstance(node, dict):
             return {
                 name: self._value(

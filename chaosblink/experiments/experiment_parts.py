@@ -1,7 +1,7 @@
 """Reads and checks the parts of a Chaos Toolkit file for `experiment.py`: its steps, victims, stages and settings.
 
 A victim is the selector of the servers that an action hits, such as `COMPONENT/primary`. `our_actions` are the
-providers of the steps that call `chaosblink.actions`.
+providers of the steps that call `chaosblink.actions`. `configuration` has the values for each `${name}` in the file.
 """
 
 from __future__ import annotations
@@ -46,11 +46,10 @@ def upgrade(content: dict[str, Any]) -> None:
 def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
     entries = content.get("configuration", {})
-    # Only a round can fill in a setting that comes from one of its variables or from a probe.
+    # Some settings have no value until a round runs: those from a variable that the round sets, or from a probe.
     deferred = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
-    settings = {name: entry for name, entry in entries.items() if name not in deferred}
+    configuration = load_configuration({name: entry for name, entry in entries.items() if name not in deferred})
     written = [each["arguments"]["victim"] for each in our_actions if "victim" in each.get("arguments", ())]
-    configuration = load_configuration(settings)
     resolved = substitute(written, configuration, None)
     for victim in resolved:
         if victim is not None and (why := _misnamed(str(victim), deferred)):
@@ -70,7 +69,9 @@ def reworded(
         return content
     partitions = [each.get("arguments", {}) for each in our_actions if each["func"] == "isolate"]
     switches = [substitute(each, configuration, None).get("clients") or False for each in partitions]
-    if not any(scalars.switch(each) for each in switches if "$" not in str(each)):
+    known_switches = (each for each in switches if "$" not in str(each))  # an open `${name}` has no value yet
+    cuts_off_clients = any(map(scalars.switch, known_switches))
+    if not cuts_off_clients:
         return content
     corrected = content | {"title": _with_clients(str(content["title"]))}
     if extensions := content.get("extensions"):
@@ -107,11 +108,15 @@ def staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) 
 
 
 def _misnamed(victim: str, deferred: set[str]) -> str:
-    """Return why a victim can never be found; `deferred` are the settings that have no value before a round."""
-    if not (open_names := Template(victim).get_identifiers()):
-        return selectors.mistake(victim.partition(WITHOUT)[0]) if victim not in ("", selectors.CONTROL_PLANE) else ""
-    unset = [name for name in open_names if name not in deferred]
-    return f"{victim} needs a value: add it to `configuration`, or use --var {unset[0]}=..." if unset else ""
+    """Return why a victim can never be found, or "". `deferred` are the settings that have no value before a round."""
+    placeholders = Template(victim).get_identifiers()
+    if placeholders:
+        unset = [name for name in placeholders if name not in deferred]
+        return f"{victim} needs a value: add it to `configuration`, or use --var {unset[0]}=..." if unset else ""
+    if victim in ("", selectors.CONTROL_PLANE):
+        return ""
+    selector = victim.partition(WITHOUT)[0]  # a drain's victim may go on with `without OTHER/*`
+    return selectors.mistake(selector)
 
 
 def steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
@@ -126,8 +131,10 @@ def steps(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
 
 def may_inject(provider: dict[str, Any]) -> bool:
     """Return whether an action may inject our faults, because it or its module's source mentions this product."""
-    if provider["type"] != "python" or "chaosblink." in str(provider):
-        return "chaosblink." in str(provider)
+    if "chaosblink." in str(provider):
+        return True
+    if provider["type"] != "python":
+        return False
     try:
         module = find_spec(provider["module"])
     except ImportError:

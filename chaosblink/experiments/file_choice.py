@@ -1,7 +1,13 @@
 """Lists the experiments that a platform file allows, and chooses among them by the options of a run.
 
-Most of them have no file: they are made from the shared methods for each kind of server (`for_platform`), or take
-servers away (`single_points`). `parts` are the platform file's entries, by kind of server.
+A platform file describes the user's servers, and `parts` are its entries, by kind of server. `Description` reads its
+bounds, such as the accepted outage `back_within`. `resolver` calls this module for `run --platform FILE`.
+
+There are three sources of experiments:
+
+- A *shared method* is a template for one fault, such as `kill`. `for_platform` applies it to each kind of server.
+- `single_points` generates those that take servers away, to find a single point of failure.
+- The user may name an experiment file of their own.
 """
 
 from __future__ import annotations
@@ -33,80 +39,110 @@ _ALIKE = 0.92
 
 
 def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
-    """Return the experiments by name. Those for servers that the file lacks are included, and refused later."""
-    shipped = [kind for kind in components.describable() if kind in installed("components")]
-    kinds = dict.fromkeys(kind for kind in (*shipped, *parts) if not is_other(kind))
-    of_methods = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
-    return of_methods | single_points.experiments(usable(parts))
+    """Return all generated experiments by name. `storm_s` is the length of the one that injects random faults.
+
+    Those for kinds of server that the file lacks are included, so that naming one gets a reason and not "unknown".
+    """
+    installed_kinds = [kind for kind in components.describable() if kind in installed("components")]
+    # The file's `other` servers are not products that we know, so no method applies to them.
+    kinds = dict.fromkeys(kind for kind in (*installed_kinds, *parts) if not is_other(kind))
+    from_methods = for_platform.experiments(Description(usable(parts).content), kinds, storm_s)
+    return from_methods | single_points.experiments(usable(parts))
 
 
 def experiments(parts: Parts, options: Options, complain: Callable[[str], None] = lambda _: None) -> list[Experiment]:
     """Return the experiments that the options name, or else the default ones that the file allows."""
     experiment.check_values(options)
     storm_s = experiment.storm_length(options)
-    possible, description = catalogue(parts, storm_s), Description(parts.content)
+    generated = catalogue(parts, storm_s)
+    description = Description(parts.content)
 
     def find(name: str) -> Experiment:
-        if made := possible.get(name) or single_points.of_one_server(name, parts):
-            return made
-        if not Path(name).is_file():
-            why = f"{name} cannot be run with --platform: {refusals.why_not_shared(experiment.find(name))}"
-            raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
-        own = experiment.find(name, options.variables, options.var_files, description)
-        back_within = description.settings(own.component, own.name).back_within
-        return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
+        built_in = generated.get(name) or single_points.of_one_server(name, parts)
+        return built_in or _users_own(name, options, description)
 
-    _check_names(parts, [*possible, WATCHED, *(Path(name).stem for name in options.experiments)])
+    named_files = [Path(name).stem for name in options.experiments]
+    _check_names(parts, [*generated, WATCHED, *named_files])
     if options.experiments:
         named = experiment.named(options, find)
-        return _with_values(named, options, description, complain) if options.variables or options.var_files else named
+        has_variables = options.variables or options.var_files
+        return _apply_variables(named, options, description, complain) if has_variables else named
     if storm_s:
-        return [possible["storm"]] if "storm" in possible else []
+        return [generated["storm"]] if "storm" in generated else []
     if options.everything:
-        wanted = [each for each in possible.values() if not each.only_if_named]
+        wanted = [each for each in generated.values() if not each.only_if_named]
     else:
-        wanted = [each for each in possible.values() if DEFAULT in each.tags]
-    return [each for each in wanted if not refusals.lacking(each, parts)] or wanted
+        wanted = [each for each in generated.values() if DEFAULT in each.tags]
+    runnable = [each for each in wanted if not refusals.lacking(each, parts)]
+    if not runnable:
+        return wanted  # so that the caller can say what the file lacks for each
+    return runnable
+
+
+def _users_own(path: str, options: Options, description: Description) -> Experiment:
+    """Return the experiment in a user's file; PlatformError if `path` is no file."""
+    if not Path(path).is_file():
+        of_a_plugin = experiment.find(path)  # raises the error for a name that does not exist at all
+        why = f"{path} cannot be run with --platform: {refusals.why_not_shared(of_a_plugin)}"
+        raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
+    own = experiment.find(path, options.variables, options.var_files, description)
+    back_within = description.settings(own.component, own.name).back_within
+    # An entry of a platform file is a single replica set, so the plan has none to choose.
+    return replace(own, set_number=1, called=own.file.name, back_within_s=back_within)
 
 
 def _check_names(parts: Parts, known: list[str]) -> None:
-    """Raise PlatformError for an entry of `experiments` that misspells a known name, so that no limit is lost.
+    """Raise PlatformError if the platform file sets limits for an experiment whose name it misspells.
 
-    Any other name may be that of a user's own experiment which is not part of this run.
+    The keys of the file's block `experiments` are names or patterns, and a typo would silently drop a limit. A name
+    that resembles no `known` one is accepted, because it may be a user's own experiment that is not part of this run.
     """
     for name in parts.content.get(EXPERIMENTS, {}):
         if fnmatch.filter(known, name) or single_points.of_one_server(name, parts):
             continue
-        if (file := Path(name)).suffix in (".yaml", ".yml", ".json"):
+        file = Path(name)
+        if file.suffix in (".yaml", ".yml", ".json"):
             raise PlatformError(f"{EXPERIMENTS}.{name} names a file: write {file.stem}")
-        # A name that differs only in its digits is that of a variant.
-        close = get_close_matches(name, known, cutoff=_ALIKE)
-        if intended := [each for each in close if re.sub(r"[\d-]", "", each) != re.sub(r"[\d-]", "", name)]:
-            raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {intended[0]}?")
+        for similar in get_close_matches(name, known, cutoff=_ALIKE):
+            is_numbered_variant = _without_numbers(similar) == _without_numbers(name)  # `slow-2` beside `slow-1`
+            if not is_numbered_variant:
+                raise PlatformError(f"{EXPERIMENTS}.{name} matches no experiment; did you mean {similar}?")
 
 
-def _with_values(
+def _without_numbers(name: str) -> str:
+    return re.sub(r"[\d-]", "", name)
+
+
+def _apply_variables(
     named: list[Experiment], options: Options, description: Description, complain: Callable[[str], None]
 ) -> list[Experiment]:
-    """Give `--var` and `--var-file` to the experiments of shared methods; a user's own file has them already."""
-    # An experiment whose `file` has no suffix was made from a method.
-    templates = {each.name: _template(each, description) for each in named if not each.file.suffix}
+    """Give `--var` and `--var-file` to the generated experiments, and `complain` of values that none of them reads.
+
+    A user's own experiment got its values when its file was read.
+    """
+    templates = {each.name: _template(each, description) for each in named if not each.has_file}
     filled = {name: with_variables(each, options.variables, options.var_files) for name, each in templates.items()}
-    sources = [templates.get(each.name, each.file) for each in named]
-    check_used(options.variables, sources, complain, options.var_files, description)
+    contents_or_files = [templates.get(each.name, each.file) for each in named]
+    check_used(options.variables, contents_or_files, complain, options.var_files, description)
 
-    def changed(made: Experiment) -> Experiment:
-        parsed = experiment.parsed(made.file, filled[made.name])
-        return replace(made, content=parsed.content, title=parsed.title, staging=parsed.staging)
+    def with_new_values(original: Experiment) -> Experiment:
+        has_settings = original.name in templates and "configuration" in templates[original.name]
+        if not has_settings:
+            return original
+        parsed = experiment.parsed(original.file, filled[original.name])
+        return replace(original, content=parsed.content, title=parsed.title, staging=parsed.staging)
 
-    return [changed(each) if "configuration" in templates.get(each.name, ()) else each for each in named]
+    return [with_new_values(each) for each in named]
 
 
-def _template(made: Experiment, description: Description) -> dict[str, Any]:
-    """Return the content with every `${name}` still in it, because parsing replaces those that are numbers."""
-    roles = methods.shared()[made.method].roles(made.component) if made.method else ()
-    by_name = dict(methods.new(made.method, made.component, role, description) for role in roles)
-    return by_name.get(made.name, made.content)
+def _template(generated: Experiment, description: Description) -> dict[str, Any]:
+    """Generate an experiment's content again, with every `${name}` in it. Parsing has replaced those of numbers."""
+    if not generated.method:
+        return generated.content
+    # A method makes one experiment for each role that it hits, such as leader and follower.
+    roles = methods.shared()[generated.method].roles(generated.component)
+    content_by_name = dict(methods.new(generated.method, generated.component, role, description) for role in roles)
+    return content_by_name.get(generated.name, generated.content)
 
 
 def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:

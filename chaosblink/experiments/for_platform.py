@@ -1,9 +1,14 @@
-"""Makes the experiments for a described platform, and binds the engine's promises to them.
+"""Generates the experiments for a user's platform file, and the promises that judge them. `resolver` calls it.
 
-The description is a platform file: the user's servers, with bounds such as `back_within`. `experiments` applies each
-shared method to each component. `promised` turns the engine's promise templates into promises. In a template,
-`applies_to` and `needs` say which experiments it judges, `for_each` repeats it for each store or path, and `$word` and
-the name of a bound are filled in from the experiment and the description.
+The file (`description`) lists the user's components, which are kinds of server, with bounds such as the accepted outage
+`back_within`. It may also list *paths*: HTTP requests to the user's application. For a *managed* service, we see only
+one endpoint. A *stock client* is a store's ordinary client library, and a *storm* is a series of random faults.
+
+A *method* is a template for one fault, such as `kill`, and `experiments` applies each to each component.
+
+A *promise* is a limit that a run checks, and `promised` makes them from the engine's templates. In such a template,
+`applies_to` and `needs` say which experiments it judges, and `for_each` repeats it for each store or path. Each `$word`
+and the name of a bound are filled in from the experiment and the description.
 """
 
 from __future__ import annotations
@@ -51,21 +56,24 @@ ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
     """Return the experiment of each method for each of these components, and a storm through the described stores."""
-    made = [
-        _from_method(name, component, role, description)
-        for component in components
-        for name, method in methods.shared().items()
-        for role in method.roles(component)
-        if component in description.managed or methods.THROUGH_ENDPOINT not in method.tags
-    ]
-    if stormed := list(storm_plan.victims_among(description.components)):
-        slowest = max(description.settings(store, STORM).redundant_within for store in stormed)
-        storm = experiment.with_storm_of(
-            _from_method(STORM, stormed[0], "", description, redundant_within=slowest), storm_s or STORM_S
-        )
-        tags = (*stormed, STORM)
-        made.append(replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1))
-    return {each.name: each for each in made}
+    generated = []
+    for component in components:
+        for name, method in methods.shared().items():
+            is_for_managed_services = methods.THROUGH_ENDPOINT in method.tags
+            if component in description.managed or not is_for_managed_services:
+                generated += [_from_method(name, component, role, description) for role in method.roles(component)]
+    if stormed_stores := list(storm_plan.victims_among(description.components)):
+        generated.append(_storm(stormed_stores, description, storm_s or STORM_S))
+    return {each.name: each for each in generated}
+
+
+def _storm(store_names: list[str], description: Description, seconds: int) -> Experiment:
+    """Return the storm. A method takes one component, so we make it for the first store and then tag it with all."""
+    slowest = max(description.settings(store, STORM).redundant_within for store in store_names)
+    storm = _from_method(STORM, store_names[0], role="", description=description, redundant_within=slowest)
+    storm = experiment.with_storm_of(storm, seconds)
+    tags = (*store_names, STORM)
+    return replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1)
 
 
 def _from_method(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
@@ -73,10 +81,10 @@ def _from_method(method: str, component: str, role: str, description: Descriptio
     made = experiment.parsed(Path(name), content)
     return replace(
         made,
-        rounds=made.rounds if made.sees_recovery else 1,
+        rounds=made.rounds if made.sees_recovery else 1,  # otherwise we cannot tell when a second fault is safe
         called=name,
         method=method,
-        set_number=1,
+        set_number=1,  # an entry of a platform file is a single replica set
         only_if_named=methods.shared()[method].only_if_named,
         back_within_s=description.settings(component, name).back_within,
     )
@@ -89,7 +97,9 @@ def promised(chosen: Iterable[Experiment], description: Description, copies: Map
     for template in promises.of_engine():
         for binder in (each for each in binders if each.is_judged_by(template)):
             for promise in binder.promises(template):
-                if by_id.get(promise.id, promise).bound != promise.bound:  # this experiment has a bound of its own
+                # Experiments share a promise, unless the file gives one of them a bound of its own.
+                shared = by_id.get(promise.id)
+                if shared is not None and shared.bound != promise.bound:
                     promise = replace(promise, id=f"{promise.id}-in-{binder.name}")
                 by_id.setdefault(promise.id, promise).experiments.append(binder.name)
     return list(by_id.values())
@@ -101,35 +111,45 @@ def _own_labels(chosen: Experiment) -> kinds.Labels:
     if chosen.storm_s:
         return kinds.Labels((*tags, STORM))
     actions = [step["provider"] for step in chosen.content.get("method", ()) if step.get("type") == "action"]
-    ours = [each for each in actions if each.get("module") == "chaosblink.actions"]
-    faults = sum(each["func"] != "revert" if each in ours else experiment_parts.may_inject(each) for each in actions)
-    several = faults > 1 or REPEATED_OUTAGES & {*chosen.faults, *chosen.tags}
-    return kinds.Labels((*tags, "several-faults") if several else tags)
+    fault_count = sum(map(_injects_a_fault, actions))
+    has_several_outages = fault_count > 1 or REPEATED_OUTAGES & {*chosen.faults, *chosen.tags}
+    return kinds.Labels((*tags, "several-faults") if has_several_outages else tags)
+
+
+def _injects_a_fault(provider: dict[str, Any]) -> bool:
+    if provider.get("module") == "chaosblink.actions":
+        return bool(provider["func"] != "revert")
+    return experiment_parts.may_inject(provider)
 
 
 class _Binder:
     """Selects the promise templates that judge one experiment, and fills in their words and bounds."""
 
     def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
-        self.name, self._chosen, self._description, self._copies = chosen.name, chosen, description, copies
+        self.name = chosen.name
+        self._chosen = chosen
+        self._description = description
+        self._copies = copies
         self._store = store_for(chosen.component)
         """The store that is the component under fault, or is behind it."""
-        self._hit = (
-            [tag for tag in chosen.tags if tag in description.components] if chosen.storm_s else [chosen.component]
-        )
+        self._hit = [chosen.component]
         """The components whose bounds apply: the one under fault, or all that a storm or a lost server may affect."""
+        if chosen.storm_s:
+            self._hit = [tag for tag in chosen.tags if tag in description.components]
         if chosen.component == SERVERS:
             self._hit = description.components or self._hit
-        self._labels = _own_labels(chosen) if chosen.file.suffix else kinds.Labels(chosen.tags, chosen.method)
+        self._labels = _own_labels(chosen) if chosen.has_file else kinds.Labels(chosen.tags, chosen.method)
         self._stores = {name: store for name in description.components if (store := stores.kind(name))}
         self._safe_stores = [name for name in self._stores if not self._may_lose(name)]
         """The stores that must lose no acknowledged write."""
 
     def is_judged_by(self, template: dict[str, Any]) -> bool:
         """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
-        facts, needs = self._facts(), template.get("needs", {})
-        if not all(facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in needs.items()):
-            return False
+        facts = self._facts()
+        for key, wanted in template.get("needs", {}).items():
+            # A template asks either for a value, such as a store's name, or only whether there is one.
+            if not (facts[key] == wanted or bool(facts[key]) is wanted):
+                return False
         applies_to = template["applies_to"]
         return applies_to == kinds.EVERY or bool(kinds.matching(applies_to, {self.name: self._labels}))
 
@@ -145,7 +165,7 @@ class _Binder:
             "other_stores": any(name != self._store for name in self._stores),
             "safe_stores": bool(self._safe_stores),
             "may_lose": bool(store and self._may_lose(self._store)),
-            "names_servers": all(each and each.names_servers for each in hit),
+            "names_servers": all(each and each.names_servers for each in hit),  # an answer shows which server sent it
             "all_write": bool(store and store.server.all_write),
             "applications": self._store in with_stock_clients,
             "stock_clients": bool(with_stock_clients),
@@ -156,7 +176,8 @@ class _Binder:
         """Yield the promises of a template: one, or one for each store or path that its `for_each` selects."""
         if not template.get("for_each"):
             promise = self._filled(template, self._words(), self._bounds())
-            yield from map(self._with_scope, _for_endpoint(promise) if self._description.managed else [promise])
+            pieces = _for_endpoint(promise) if self._description.managed else [promise]
+            yield from map(self._with_scope, pieces)
         elif template["for_each"] in ("store", "lossy_store", "other_store"):
             yield from map(self._with_scope, self._for_each_store(template))
         else:
@@ -165,26 +186,28 @@ class _Binder:
     def _for_each_path(self, template: dict[str, Any]) -> Iterator[Promise]:
         """Yield a promise for each path of the user's application, with that path's own bounds."""
         for name, path in self._description.paths.items():
-            about_loss = next((key for key in ("may_lose", READ_BACK) if key in path), "")
-            if template["for_each"] in ("path", about_loss):
-                own = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
+            # `for_each: path` selects every path. The other values select those whose writes we read back, by
+            # whether some of these may be lost.
+            kind_of_path = next((key for key in ("may_lose", READ_BACK) if key in path), "")
+            if template["for_each"] in ("path", kind_of_path):
+                bounds = {key: scalars.whole_duration(path[key]) for key in ("back_within", "may_lose") if key in path}
                 words = self._words(name=name, path=own_path(name, path), application=OWN_PATH + name)
-                yield self._filled(template, words, self._bounds() | own)
+                yield self._filled(template, words, self._bounds() | bounds)
         if self._description.has_locustfile and template["for_each"] == "path":
             yield self._filled(template, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
 
     def _with_scope(self, promise: Promise) -> Promise:
         """Add to a promise about lost writes which clients it does not cover."""
-        paths = self._description.paths.items()
-        uncovered = [
-            f"the path {name}"
-            for name, path in paths
-            if str(path.get("method", "GET")).upper() not in READING_METHODS and READ_BACK not in path
-        ]
-        uncovered += ["the locustfile"] if self._description.has_locustfile else []
-        uncovered += [
-            each for store in self._stores.values() if not store.finds_stock_writes for each in store.stock_clients
-        ]
+        uncovered = []
+        for name, path in self._description.paths.items():
+            writes = str(path.get("method", "GET")).upper() not in READING_METHODS
+            if writes and READ_BACK not in path:
+                uncovered.append(f"the path {name}")
+        if self._description.has_locustfile:
+            uncovered.append("the locustfile")
+        for store in self._stores.values():
+            if not store.finds_stock_writes:
+                uncovered += store.stock_clients
         if promise.checker not in of_kind(Kind.LOSS) or not uncovered:
             return promise
         scope = f"; this covers the suite's own writers, but not {names(uncovered)}"
@@ -213,24 +236,26 @@ class _Binder:
 
     def _bounds(self) -> dict[str, int]:
         """Return the bounds in seconds. In a storm, the slowest store decides."""
-        hit = [self._description.settings(name, self.name) for name in self._hit]
-        return {key: max(getattr(each, key) for each in hit) for key in BOUNDS} | {
-            "may_lose": self._may_lose(self._store)
-        }
+        settings = [self._description.settings(name, self.name) for name in self._hit]
+        longest = {key: max(getattr(each, key) for each in settings) for key in BOUNDS}
+        return longest | {"may_lose": self._may_lose(self._store)}
 
     def _words(self, **more: str) -> dict[str, Any]:
-        """Return the value of each `$word` in a template. A `file` with a suffix is an experiment of the user."""
-        chosen, tags = self._chosen, self._labels.tags
-        event = "the fault" if chosen.file.suffix else kinds.extension(chosen.content)["event"]
+        """Return the value of each `$word` in a template."""
+        chosen = self._chosen
+        is_default = DEFAULT in self._labels.tags
+        we_undo_it = methods.HELD in self._labels.tags  # otherwise the fault ends by itself
+        event = "the fault" if chosen.has_file else kinds.extension(chosen.content)["event"]
+        fault_name = chosen.name.removeprefix(f"{chosen.component}-")
         return more | {
             "component": STORM if chosen.storm_s else chosen.component,
             "store": self._store,
             "event": event,
-            "it_happens": "the fault hits" if chosen.file.suffix else event,
-            "origin": "we undo the fault" if methods.HELD in tags else event,
-            "suffix": "" if DEFAULT in tags else f"-after-{chosen.name.removeprefix(f'{chosen.component}-')}",
-            "since": "heal" if methods.HELD in tags else "t0",
-            "side": "before" if DEFAULT in tags and not self._description.managed else "around",
+            "it_happens": "the fault hits" if chosen.has_file else event,
+            "origin": "we undo the fault" if we_undo_it else event,
+            "suffix": "" if is_default else f"-after-{fault_name}",  # of the promise's id
+            "since": "heal" if we_undo_it else "t0",  # a recovery counts from the undo, or from the hit
+            "side": "before" if is_default and not self._description.managed else "around",  # where writes may be lost
             "safe_stores": ",".join(self._safe_stores),
             "copies": dict(self._copies),
         }
@@ -259,4 +284,5 @@ def _with_words(value: Any, words: dict[str, Any]) -> Any:
         return [_with_words(each, words) for each in value]
     if not isinstance(value, str):
         return value
-    return words[value[1:]] if value[:1] == "$" and value[1:] in words else Template(value).substitute(words)
+    is_single_word = value.startswith("$") and value[1:] in words
+    return words[value[1:]] if is_single_word else Template(value).substitute(words)

@@ -2,7 +2,11 @@
 
 A method, such as `kill`, is written once for all components. Its file has the steps that inject the fault, and says
 how the fault ends. The steady state, the hold, the revert and the wait for redundancy are added here
-(experiments/README.md). The description has each component's bounds, from which all timeouts follow.
+(experiments/README.md). The *hold* is the time for which the fault stays. The description is a platform file or a
+plug-in's equivalent. It has each component's bounds, such as the accepted outage `back_within`, and all timeouts follow
+from them. A component is a kind of server, and it is *redundant* when it can lose a server again.
+
+`Content` is an experiment or a step as the Chaos Toolkit reads it. `extension(content)` returns our settings in it.
 """
 
 from __future__ import annotations
@@ -37,8 +41,11 @@ from chaosblink.system.schemas import did_you_mean
 __all__ = ["SETTINGS_SCHEMA", "Description", "complete", "completed", "new", "shared"]
 
 Content = dict[str, Any]
-BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE = "by-itself", "after-its-steps", "after-a-while"
-AFTER_FAILOVER, AFTER_RESTART = "after-the-failover", "after-the-restart"
+BY_ITSELF = "by-itself"
+AFTER_STEPS = "after-its-steps"
+AFTER_A_WHILE = "after-a-while"
+AFTER_FAILOVER = "after-the-failover"
+AFTER_RESTART = "after-the-restart"
 _AFTER_SERVICE = "after-the-clients-are-served"
 """Like AFTER_FAILOVER, but it also waits for the clients if no leader is hit, because the undo would end a hang."""
 ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART, _AFTER_SERVICE)
@@ -55,13 +62,19 @@ HELD_S = 10
 """Seconds for which a fault lasts that causes no failover, unless the description says otherwise."""
 LATE_S = 5
 """Seconds by which the wait for redundancy outlasts twice its bound, so that a miss is proven on any machine."""
-SPARE_S, LONGEST_TTL_S = 60, 3600
-"""What a fault's time to live adds to its steps, and the longest one that agents accept."""
+SPARE_S = 60
+"""Seconds that a fault's time to live adds to its steps. After that time, a fault undoes itself."""
+LONGEST_TTL_S = 3600
+"""The longest time to live that our agents in a cluster accept."""
+_LONGEST_ESTIMATE_S = 900
+"""The most seconds of a time to live that count for the estimate of a round's duration."""
 CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
 CONTROL = {"type": "python", "module": "chaosblink.controls"}
 """The provider of our Chaos Toolkit control."""
-WRITTEN_OUT, _CHECKSUM = ("steady-state-hypothesis", "method", "rollbacks"), "written_out"
-"""The parts that a default experiment's file shows of its shared method, and the extension with their checksum."""
+WRITTEN_OUT = ("steady-state-hypothesis", "method", "rollbacks")
+"""The parts of its shared method that a default experiment's file repeats, so that a reader can see them."""
+_CHECKSUM = "written_out"
+"""The key in such a file's extension with the checksum of these parts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +105,9 @@ class Method:
         if component in self.not_for or (self.only_for and component not in self.only_for):
             return []
         kind = components.KNOWN[component]
-        roles = {"leader": kind.leading, "follower": kind.working[-1]} if kind.leading else {"server": "any"}
+        if not kind.leading:
+            return ["any" for each in self.hits if each == "server"]
+        roles = {"leader": kind.leading, "follower": kind.working[-1]}  # the product's own words for them
         return [roles[each] for each in self.hits if each in roles]
 
 
@@ -122,7 +137,7 @@ def new(method: str, component: str, role: str, description: Description, **sett
         "description": applied.method.description,
         "tags": applied.tags,
     }
-    if "kubernetes" in applied.tags:  # which reports a pod ready seconds after it serves
+    if "kubernetes" in applied.tags:  # a pod is reported ready only seconds after it serves, so do not check again
         content["runtime"] = {"hypothesis": {"strategy": "before-method-only"}}
     return applied.name, completed(content, description)
 
@@ -133,11 +148,11 @@ def completed(content: Content, description: Description | None = None) -> Conte
         return content
     content = _without_written_out(content)
     applied = _AppliedMethod(content, description or installed_description())
-    used_up = ("method", "ends", _CHECKSUM, *READERS)
-    extended = {key: value for key, value in extension(content).items() if key not in used_up}
+    used_up = ("method", "ends", _CHECKSUM, *READERS)  # these settings have gone into the steps
+    other_settings = {key: value for key, value in extension(content).items() if key not in used_up}
     extended = {
         "round_takes_s": applied.longest_s,
-        **extended,
+        **other_settings,
         "event": applied.event,
         "redis_wait": applied.settings.redis_wait,
     }
@@ -148,7 +163,9 @@ def completed(content: Content, description: Description | None = None) -> Conte
         "method": list(applied.steps()),
     }
     result["extensions"] = [extended if each["name"] == extended["name"] else each for each in content["extensions"]]
-    if values := {**applied.method.configuration, **applied.settings.configuration, **content.get("configuration", {})}:
+    # The experiment's own values override those of the description, which override the method's defaults.
+    values = {**applied.method.configuration, **applied.settings.configuration, **content.get("configuration", {})}
+    if values:
         result["configuration"] = values
     return result
 
@@ -187,11 +204,13 @@ class _AppliedMethod:
     """One method, applied to one component of one platform."""
 
     def __init__(self, content: Content, description: Description) -> None:
-        self._content, own = content, extension(content)
+        self._content = content
+        own = extension(content)
         self._component = str(next(iter(content.get("tags", ())), ""))
         if self._component not in components.KNOWN:
             raise PlatformError(f"its first tag must be the component under fault: {', '.join(components.KNOWN)}")
-        self._kind, self.method = components.KNOWN[self._component], _method_of(content)
+        self._kind = components.KNOWN[self._component]
+        self.method = _method_of(content)
         self._role = str(own.get("role") or self._kind.leading or "any")
         self._hits_leader = self._role == self._kind.leading
         self.name: str = substitute(self.method.name, self._names(), None)
@@ -208,7 +227,9 @@ class _AppliedMethod:
             return BY_ITSELF
         if self.method.ends == AFTER_FAILOVER and not self._hits_leader:
             return AFTER_A_WHILE
-        return AFTER_FAILOVER if self.method.ends == _AFTER_SERVICE and self._hits_leader else self.method.ends
+        if self.method.ends == _AFTER_SERVICE and self._hits_leader:
+            return AFTER_FAILOVER
+        return self.method.ends
 
     @property
     def tags(self) -> list[str]:
@@ -223,7 +244,7 @@ class _AppliedMethod:
     @property
     def longest_s(self) -> int:
         """How long a round may take, if its file does not say how long it usually takes."""
-        return min(self._ttl, 900) + self._redundant_within
+        return min(self._ttl, _LONGEST_ESTIMATE_S) + self._redundant_within
 
     @property
     def _healthy_word(self) -> str:
@@ -237,7 +258,8 @@ class _AppliedMethod:
     @property
     def _ttl(self) -> int:
         """A time that outlasts the failover and, after a kill, a kubelet's back-off."""
-        tags, settings = self.method.tags, self.settings
+        tags = self.method.tags
+        settings = self.settings
         if {"kubernetes", "switchover", "failover"} & {*tags}:  # the cluster or the store decides how long these take
             return settings.ttl or LONGEST_TTL_S
         failover = FAILOVER_S if "staged" in tags else LONGEST_FAILOVER_S  # a stage is awaited for all this time
@@ -246,16 +268,22 @@ class _AppliedMethod:
         return settings.ttl or int(held + SPARE_S + back_off)
 
     def _names(self) -> Content:
-        """Return the words for a method's name and event."""
-        kind, role = self._kind, self._role
-        noun = kind.noun or kind.title if role == "any" else f"{kind.title} {role}"
-        article = "the" if self._hits_leader else "an" if noun[0] in "aeiouAEIOU" else "a"
-        server = kind.name if role == "any" else f"{kind.name}-{role}"
+        """Return the value of each `${name}` in a method's name and event."""
+        kind = self._kind
+        if self._role == "any":
+            noun = kind.noun or kind.title
+            server = kind.name
+        else:
+            noun = f"{kind.title} {self._role}"
+            server = f"{kind.name}-{self._role}"
+        indefinite_article = "an" if noun[0] in "aeiouAEIOU" else "a"
+        article = "the" if self._hits_leader else indefinite_article
         return {"component": kind.name, "title": kind.title, "server": server, "the_server": f"{article} {noun}"}
 
     def _words(self) -> Content:
-        """Return the words for a method's steps."""
+        """Return the value of each `${name}` in a method's steps."""
         settings = self.settings
+        # If the experiment has a setting for the replica set, the toolkit fills that in later, as in `@2`.
         in_set = "@${set}" if "set" in self._content.get("configuration", {}) else ""
         return self._names() | {
             "victim": settings.victim or f"{self._component}/{self._role}{in_set}",
@@ -279,7 +307,8 @@ class _AppliedMethod:
     def steps(self) -> Iterator[Content]:
         """Yield the steps that inject the fault, hold it, end it, and wait for redundancy."""
         steps = deepcopy(self.method.steps)
-        if "method" in extension(self._content):
+        is_shared_method = "method" in extension(self._content)
+        if is_shared_method:
             steps = substitute([_in_full(step) for step in steps], self._words(), None)
         if self.ends in (AFTER_A_WHILE, _AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
             steps[-1]["pauses"] = {"after": self.settings.hold_for or HELD_S}
@@ -289,7 +318,9 @@ class _AppliedMethod:
         if self.ends == AFTER_FAILOVER:
             arguments = {"component": self._component, "within": self.settings.back_within}
             failover = _probe("another server leads, or no failover comes", "fails_over", **arguments)
-            yield failover | {"pauses": {"after": BOTH_LEAD_S}} if "leader-returns" in self.tags else failover
+            if "leader-returns" in self.tags:
+                failover["pauses"] = {"after": BOTH_LEAD_S}
+            yield failover
         if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE):
             yield _probe("the clients are served, or the bound has passed", "clients_are_served")
         if self.ends != BY_ITSELF:
@@ -305,7 +336,8 @@ class _AppliedMethod:
 
 def _method_of(content: Content) -> Method:
     """Return the method that an experiment names, or its own steps; PlatformError if it is not clear which."""
-    own, steps = extension(content), content.get("method") or []
+    own = extension(content)
+    steps = content.get("method") or []
     if "method" not in own:
         if own["ends"] not in ENDINGS or not steps:
             raise PlatformError(f"`ends` takes {', '.join(ENDINGS)}, and needs steps in `method`")

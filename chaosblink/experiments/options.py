@@ -10,6 +10,7 @@ JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_d
 
 
 def _option(default: Any, flag: str, text: str, least: int | None = None) -> Any:
+    """Declare a field with its flag and its help. `least` is the smallest number that it takes."""
     return field(default=default, metadata={"flag": flag, "help": text, "least": least})
 
 
@@ -43,7 +44,7 @@ class Options:
         return bool(self.experiments or self.storm) and not self.if_possible
 
     def settled(self) -> Options:
-        """Return the same options with a seed, and with the known failures themselves in place of their file."""
+        """Return the options with a seed, and with the content of the `--known` file, which a Job could not read."""
         from chaosblink.experiments import seeds  # `--help` does not need its imports
 
         seeded = self if self.seed is not None else replace(self, seed=seeds.drawn(self.experiments))
@@ -57,12 +58,13 @@ class Options:
         """Return the command-line arguments for the same options."""
         words: list[str] = []
         for option in fields(self):
-            chosen, flag = getattr(self, option.name), option.metadata["flag"]
-            if chosen == option.default:
+            value = getattr(self, option.name)
+            flag = option.metadata["flag"]
+            if value == option.default:
                 continue
-            if chosen is True:
+            if value is True:
                 words.append(flag)
             else:
-                for value in chosen if isinstance(chosen, tuple) else [chosen]:
-                    words += [flag, f"{value}"]
+                for each in value if isinstance(value, tuple) else [value]:
+                    words += [flag, f"{each}"]
         return words

@@ -29,15 +29,18 @@ LONGEST_DELAY_MS = 1000
 
 @dataclass(frozen=True, slots=True)
 class PlannedRound:
-    """A planned round; `seed` decides the `any` selectors, `set` is the set under fault, `delay_ms` the last wait."""
+    """One round of the plan."""
 
     experiment: str
     round: int
     folder: str
     """Relative to the run folder."""
     seed: int
+    """Decides which server a selector like `COMPONENT/any` hits."""
     set: int
+    """The replica set to hit, if the store has several."""
     delay_ms: int
+    """The last pause before the fault."""
     command: str
     """Repeats exactly this round."""
     repeats: int | None = None
@@ -45,7 +48,7 @@ class PlannedRound:
     false_starts: tuple[str, ...] = ()
     """Why earlier starts of this round ended before their fault."""
     retimes: bool = False
-    """Whether it repeats a round that the machine left untimed, whose late times it may therefore replace."""
+    """Whether the machine was too slow to time the round that this one repeats. Its times then replace those."""
 
 
 def order(names: Iterable[str], seed: int | None) -> list[str]:
@@ -76,25 +79,37 @@ def make(experiments: Iterable[Experiment], options: Options, platform: str = ""
 
 
 def _planned(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
-    name, seed = experiment.name, options.seed
-    generator = random.Random(f"{seed}/{name}/{number}")
-    again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened, load=options.load)
-    again = replace(again, variables=options.variables, var_files=tuple(map(_for_user, options.var_files)))
-    if options.storm:
-        again = replace(again, experiments=(), storm=options.storm)
-    command = f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform}".rstrip()
-    if isinstance(experiment, Maintenance):
-        kept = shlex.join(Options(weakened=options.weakened, load=options.load).arguments())
-        command = " ".join(filter(None, ["chaosblink watch", kept, platform, "-- COMMAND"]))
+    name = experiment.name
+    generator = random.Random(f"{options.seed}/{name}/{number}")
+    command = _repeat_command(experiment, number, options, platform)
     return PlannedRound(
         experiment=name,
         round=number,
         folder=f"{name}/round-{number:02d}",
         seed=generator.randrange(2**31),
-        set=experiment.set_number or seeds.set_of(seed, name, number),
+        set=experiment.set_number or seeds.set_of(options.seed, name, number),
         delay_ms=generator.randrange(LONGEST_DELAY_MS),
         command=command,
     )
+
+
+def _repeat_command(experiment: Experiment, number: int, options: Options, platform: str) -> str:
+    """Return the command line that repeats one round."""
+    if isinstance(experiment, Maintenance):  # the round of `chaosblink watch`, whose command the user must fill in
+        kept = shlex.join(Options(weakened=options.weakened, load=options.load).arguments())
+        return " ".join(filter(None, ["chaosblink watch", kept, platform, "-- COMMAND"]))
+    again = Options(
+        experiments=(experiment.argument,),
+        seed=options.seed,
+        only_round=number,
+        weakened=options.weakened,
+        load=options.load,
+        variables=options.variables,
+        var_files=tuple(map(_for_user, options.var_files)),
+    )
+    if options.storm:  # `--storm` takes no experiment's name
+        again = replace(again, experiments=(), storm=options.storm)
+    return f"chaosblink run {shlex.join([*again.arguments(), *_chart_options()])} {platform}".rstrip()
 
 
 def _for_user(file: str) -> str:
@@ -103,18 +118,19 @@ def _for_user(file: str) -> str:
 
 
 def _chart_options() -> list[str]:
-    """Return this command's `--values` and `--set` options. A repeat needs them unless the platform stays up."""
+    """Return the Helm options that a plug-in's `run` has got, without secrets.
+
+    A repeat needs them to start the same platform again, unless `--keep` leaves it up.
+    """
     context = click.get_current_context(silent=True)
-    chosen = context.params if context and not context.params.get("keep") else {}
-    return [
-        word
-        for name, flag in (("files", "--values"), ("sets", "--set"), ("texts", "--set-string"))
-        for value in map(str, chosen.get(name, ()))
-        for word in (
-            flag,
-            f"{value.partition('=')[0]}=..." if "=" in value and SECRET_ARGUMENT.search(value) else value,
-        )
-    ]
+    if not context or context.params.get("keep"):
+        return []
+    words = []
+    for parameter, flag in (("files", "--values"), ("sets", "--set"), ("texts", "--set-string")):
+        for value in map(str, context.params.get(parameter, ())):
+            is_secret = "=" in value and SECRET_ARGUMENT.search(value)
+            words += [flag, f"{value.partition('=')[0]}=..." if is_secret else value]
+    return words
 
 
 def repeat(planned: PlannedRound, number: int) -> PlannedRound:
@@ -129,7 +145,7 @@ def write(
 
     `stopped` says why the machine has cut the plan short.
     """
-    keep_names(planned.folder for planned in plan)
+    keep_names(planned.folder for planned in plan)  # the removal of secrets must not alter these, even if one matches
     rounds = [cast(PlanEntry, asdict(planned)) for planned in plan]
     facts: PlanFacts = {"seed": seed, "rounds": rounds, "not_run": not_run or {}}
     if stopped:

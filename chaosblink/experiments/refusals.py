@@ -1,7 +1,9 @@
 """Decides why an experiment cannot be run. Each function returns the reason, or "" if there is none.
 
 The resolver asks these functions. A place is the kind of platform: this machine, other hosts, or a cluster. Its fault
-driver decides whether a single fault is possible there. `parts` are a platform file's entries, by kind of server.
+driver decides whether a single fault is possible there. A `target` is either a user's servers, which a platform file
+describes (`FileTarget`), or a platform that a plug-in has installed. `parts` are a platform file's entries, by kind of
+server. A *managed* service is one of which we see only the endpoint, and whose only fault is its own failover.
 """
 
 from __future__ import annotations
@@ -38,7 +40,8 @@ class UnopenedCluster(FileTarget):
         """`granted` are the rights of `allow --also`; by default, all of them."""
         from chaosblink.platforms.kubernetes import described  # a cluster's client is slow to import
 
-        self.parts, self._refusal = parts, described.refusal
+        self.parts = parts
+        self._refusal = described.refusal
         self._granted = list(traits.rights().values() if granted is None else granted)
 
     def cannot(self, fault: str) -> str:
@@ -50,9 +53,12 @@ def on(chosen: Experiment, target: Target, options: Options | None = None) -> st
     if isinstance(chosen, Maintenance):  # it needs no fault
         return chosen.file_lacks
     why = _on_file_target(chosen, target) if isinstance(target, FileTarget) else _on_installed_platform(chosen, target)
-    why = why or _missing_server(chosen, target)
-    checks_size = options and options.everything and not options.slow_machine  # a named one runs on any machine
-    return why or (target.too_small(chosen.kind_cores) if checks_size else "")
+    if why := why or _missing_server(chosen, target):
+        return why
+    # `--all` leaves out what this machine is too small for. An experiment that the user names runs on any machine.
+    if options and options.everything and not options.slow_machine:
+        return target.too_small(chosen.kind_cores)
+    return ""
 
 
 def _on_file_target(chosen: Experiment, target: FileTarget) -> str:
@@ -81,12 +87,14 @@ def _on_installed_platform(chosen: Experiment, target: Target) -> str:
 def _missing_server(chosen: Experiment, target: Target) -> str:
     """Return which of the servers that the experiment names is missing, so that no fault comes before that error."""
     steps = [step.get("provider", {}) for step in chosen.content.get("method", ())]
-    victims = [
-        str(each.get("arguments", {}).get("victim")) for each in steps if each.get("module") == "chaosblink.actions"
-    ]
-    named = [each for each in victims if "/=" in each and "$" not in each and not selectors.mistake(each)]
+    our_actions = [each for each in steps if each.get("module") == "chaosblink.actions"]
+    victims = [str(each.get("arguments", {}).get("victim")) for each in our_actions]
+    # `COMPONENT/=NAME` selects a server by its name. One with a `${variable}` is known only in the round.
+    by_name = [each for each in victims if "/=" in each and "$" not in each and not selectors.mistake(each)]
+    if isinstance(target, UnopenedCluster):  # its pods are not known yet
+        return ""
     try:
-        for victim in () if isinstance(target, UnopenedCluster) else named:
+        for victim in by_name:
             selectors.resolve(target, victim)
     except selectors.SelectorError as error:
         return str(error)
@@ -101,7 +109,8 @@ def place_refusal(chosen: Experiment, target: Target) -> str:
     """Return why an experiment needs another kind of place. Only the target's `kind` is read."""
     if chosen.needs_cluster and not in_cluster(target):
         return NEEDS_CLUSTER
-    if faults.driver_of(target).controls_machine:
+    is_local_platform = faults.driver_of(target).controls_machine  # we have started it, and can do anything to it
+    if is_local_platform:
         return ""
     if chosen.storm_s and chosen.needs_local:
         return STORM_IS_LOCAL
@@ -124,7 +133,9 @@ def _service_refusal(chosen: Experiment, target: Target) -> str:
     if not chosen.faults & {FAILOVER, "switchover"}:
         return ""
     service = target.services().get(chosen.component, Service())
-    return _leader_change_refusal(chosen, service.has(ENDPOINT), bool(service.value("hand_over")))
+    return _leader_change_refusal(
+        chosen, has_endpoint=service.has(ENDPOINT), has_hand_over=bool(service.value("hand_over"))
+    )
 
 
 def _leader_change_refusal(chosen: Experiment, has_endpoint: bool, has_hand_over: bool) -> str:
@@ -140,20 +151,25 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
     """Return what a platform file lacks for an experiment."""
     if why := chosen.file_lacks or missing(chosen.component, parts):
         return why
-    if (
-        chosen.component == SERVERS
-        and not parts.paths
-        and all(is_other(each) or missing(each, parts) for each in parts)
-    ):
+    may_hit_any_server = chosen.component == SERVERS
+    if may_hit_any_server and not _has_clients(parts):
         return "the platform file has no store and no path, so no client could notice the fault"
     if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
         return ONLY_FAILOVER
     part = parts.get(chosen.component)
-    return _leader_change_refusal(chosen, bool(parts.managed), bool(part and part.hand_over))
+    return _leader_change_refusal(chosen, has_endpoint=bool(parts.managed), has_hand_over=bool(part and part.hand_over))
+
+
+def _has_clients(parts: Parts) -> bool:
+    """Return whether our clients have anything to use: requests to the user's application, or a product's servers."""
+    return bool(parts.paths) or any(not is_other(kind) and not missing(kind, parts) for kind in parts)
 
 
 def missing(kind: str, parts: Parts) -> str:
-    """Return which entry a platform file lacks for one kind of server: its own, its store's or its electors'."""
+    """Return which entry a platform file lacks for one kind of server.
+
+    Besides its own, a pooler needs that of its store, and a store that of the servers which elect its leader.
+    """
     if kind == SERVERS or (kind in parts and parts[kind].place == ENDPOINT):
         return ""
     needed = filter(None, (kind, components.store_for(kind), components.KNOWN[kind].elected_by))
@@ -169,17 +185,18 @@ def why_not_shared(chosen: Experiment) -> str:
 
 
 def check_block(chosen: list[Experiment], parts: Parts | None) -> None:
-    """Raise PlatformError if a test wants to run a block during a fault that this run cannot keep for it."""
-    if BLOCK not in os.environ:
+    """Raise PlatformError if we cannot keep the fault for as long as a test is inside `with chaos.during(...)`."""
+    if BLOCK not in os.environ:  # no such test has started this run
         return
-    on_pods = os.environ.get(TARGET, "local") != "local" if parts is None else parts.in_cluster
+    installed_in_a_cluster = os.environ.get(TARGET, "local") != "local"
+    on_pods = installed_in_a_cluster if parts is None else parts.in_cluster
     for each in chosen:
         functions = [step.get("provider", {}).get("func") for step in each.content.get("method", ())]
         if on_pods and not names.in_pod():
             why = "its round runs in a Job, which cannot wait for a test outside the cluster"
         elif each.name.startswith(f"{EACH}-"):
             why = "it has a fault for each server"
-        elif "clients_are_served" not in functions:
+        elif "clients_are_served" not in functions:  # this probe is the one that waits for the test
             why = "its fault ends by itself or after a fixed time, so it may not outlast the block"
         else:
             continue

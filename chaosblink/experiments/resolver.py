@@ -1,7 +1,8 @@
 """Turns a run's options into its experiments, the promises that judge them, and the reasons why some cannot run.
 
 It works in two steps, so that a mistake shows before any server is touched. `choose` needs only the description, which
-is a platform file (`parts`) or else the installed platform. `on` adds what only the open platform (`target`) knows.
+is a user's platform file (`parts`) or else the platform that a plug-in installs. `on` adds what only the open platform
+(`target`) knows. A *promise* is a limit that a run checks, and a *refusal* is why an experiment cannot run.
 """
 
 from __future__ import annotations
@@ -42,7 +43,8 @@ class Resolved:
 
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
-    if watched := watched_maintenance.chosen(options, parts and file_choice.usable(parts)):
+    usable_parts = parts and file_choice.usable(parts)
+    if watched := watched_maintenance.chosen(options, usable_parts):  # the command is `chaosblink watch`
         return Resolved([watched]) if parts is None else _checked_against_file([watched], parts)
     if parts is None:
         resolved = Resolved(experiment.chosen(options, complain))
@@ -53,7 +55,7 @@ def choose(options: Options, parts: Parts | None = None, complain: Complain = la
 
 
 def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
-    """Return the choice with one experiment for each server where its name asks for that."""
+    """Return the experiments with a name like `each-server-kill` expanded into one for each server."""
     return _checked_against_file(single_points.for_servers(chosen, target), target.parts)
 
 
@@ -62,6 +64,7 @@ def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
     refused = _reasons(chosen, lambda each: refusals.on(each, target, options))
     if chosen and isinstance(chosen[0], watched_maintenance.Maintenance):
         return Resolved(chosen, refused, watched_maintenance.promised(chosen[0], target))
+    # An installed platform brings its promises. Those of a file are made once, and then stored in `target.promised`.
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
     described = _checked_against_file(chosen, target.parts).possible
@@ -73,13 +76,13 @@ def offered(parts: Parts | None = None, target: FileTarget | None = None, compla
     installed = experiment.every(complain)
     if parts is None:
         return Resolved(installed)
-    own, platform = file_choice.catalogue(parts), target or refusals.UnopenedCluster(parts)
-    made, others = (
-        _checked_against_file(own.values(), parts).experiments,
-        [each for each in installed if each.name not in own],
-    )
-    refused = _reasons(made, lambda each: refusals.on(each, platform)) | _reasons(others, refusals.why_not_shared)
-    return Resolved([*made, *others], refused)
+    catalogue = file_choice.catalogue(parts)
+    platform = target or refusals.UnopenedCluster(parts)
+    generated = _checked_against_file(catalogue.values(), parts).experiments
+    only_for_plugin = [each for each in installed if each.name not in catalogue]
+    refused = _reasons(generated, lambda each: refusals.on(each, platform))
+    refused |= _reasons(only_for_plugin, refusals.why_not_shared)
+    return Resolved([*generated, *only_for_plugin], refused)
 
 
 def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow_options: str = "") -> None:
@@ -91,12 +94,15 @@ def insist(chosen: list[Experiment], target: FileTarget, options: Options, allow
     refused = _reasons(described, lambda each: refusals.on(each, target))
     if refused and (options.needs_all or len(refused) == len(described)):
         name, why = next(iter(refused.items()))
-        raise PlatformError(f"{name} cannot be run: {why}{f' {allow_options}' if '--also' in why else ''}")
+        ends_with_allow_command = "--also" in why
+        if ends_with_allow_command:
+            why += f" {allow_options}"
+        raise PlatformError(f"{name} cannot be run: {why}")
 
 
 def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
-    """Return the refusals that the kind of place decides, so that no platform is started in vain."""
-    place = Target()
+    """Return the refusals that follow from the kind of platform, such as `local`, before one is started in vain."""
+    place = Target()  # a blank one, because only its kind is read
     place.kind = kind
     return _reasons(chosen, lambda each: refusals.place_refusal(each, place))
 

@@ -21,19 +21,22 @@ MOST_STEERED = 6
 
 
 def set_of(seed: int | None, experiment: str, number: int) -> int:
-    """Return the set that a round hits. The rounds of an experiment take turns."""
-    return (random.Random(f"{seed}/{experiment}").randrange(SETS) + number - 1) % SETS + 1
+    """Return the set (1 to 3) that round `number` hits. The rounds of an experiment take turns."""
+    first_index = random.Random(f"{seed}/{experiment}").randrange(SETS)
+    return (first_index + number - 1) % SETS + 1
 
 
 def drawn(named: Sequence[str]) -> int:
     """Return a new seed with which the named experiments, or else the default ones, begin with set 1.
 
-    Logins use that set as their cache. Choosing the seed, rather than the set, keeps the meaning of every seed.
+    Logins use set 1 as their cache, so even a run of one round should hit it. We search for a fitting seed instead of
+    fixing the set, so that the seeds of earlier runs still give the same plans.
     """
     tags = {name: labels.tags for name, labels in kinds.labels_in(EXPERIMENTS).items()}
     wanted = {Path(each).stem for each in named} or {name for name in tags if "default" in tags[name]}
+    # An experiment's first tag is the store that it hits, and IN_SETS is the only store with several sets.
     steered = [name for name in tags if name in wanted and IN_SETS in tags[name][:1]]
-    steered.sort(key=lambda name: "default" not in tags[name])
+    steered.sort(key=lambda name: "default" not in tags[name])  # the default ones first
     while True:
         seed = random.randrange(SEEDS)
         if all(set_of(seed, name, 1) == 1 for name in steered[:MOST_STEERED]):

@@ -1,6 +1,8 @@
 """Finds the servers that a platform file names in its groups and among its accepted single points of failure.
 
-Such a name is that of a server, of an entry in the file, or of a machine or node, so it may stand for several servers.
+A group lists servers that fail together, such as a rack. An accepted single point is one whose loss may stop service.
+Both are lists of names, each of a server, of an entry in the file, or of a machine or node. So one name may stand for
+several servers (`instances`). `target.settings` is the content of the file.
 """
 
 from __future__ import annotations
@@ -26,12 +28,14 @@ def names_of(target: Target, instance: Instance) -> set[str]:
     if isinstance(target, HostsTarget):
         server = target.server(instance)
         names |= {server.name, server.host.destination}
-    return {each for name in names for each in (name, name.rpartition("@")[2]) if each}
+    without_user = {name.rpartition("@")[2] for name in names}  # `user@host` may also be called `host`
+    return (names | without_user) - {""}
 
 
 def members(target: Target, group: str) -> list[Instance]:
     """Return the servers of a group; PlatformError unless each of its names still means one."""
-    if group not in (groups := target.settings.get(GROUPS, {})):
+    groups = target.settings.get(GROUPS, {})
+    if group not in groups:
         raise PlatformError(f"the platform file has no group {group!r}{did_you_mean(group, groups)}")
     if wrong := next(_unknown(target, f"{GROUPS}.{group}", groups[group]), ""):
         raise PlatformError(wrong)
@@ -43,11 +47,16 @@ def unknown_names(target: Target) -> Iterator[str]:
     groups = target.settings.get(GROUPS, {})
     for group, names in groups.items():
         yield from _unknown(target, f"{GROUPS}.{group}", names)
-    yield from _unknown(target, ACCEPTED, [name for name in target.settings.get(ACCEPTED, ()) if name not in groups])
+    accepted_servers = [name for name in target.settings.get(ACCEPTED, ()) if name not in groups]
+    yield from _unknown(target, ACCEPTED, accepted_servers)
 
 
 def _unknown(target: Target, key: str, names: list[str]) -> Iterator[str]:
-    known = {name for each in (target.instances() if names else ()) for name in names_of(target, each)}
-    for name in (name for name in names if name not in known):
-        hint = did_you_mean(name, known) or f"; there are {', '.join(sorted(known))}"
-        yield f"{key}: the file has no entry or server {name}, and no server on a machine of that name{hint}"
+    """Yield a line for each of the names, which the file has under `key`, that means no server."""
+    if not names:
+        return
+    known = {name for instance in target.instances() for name in names_of(target, instance)}
+    for name in names:
+        if name not in known:
+            hint = did_you_mean(name, known) or f"; there are {', '.join(sorted(known))}"
+            yield f"{key}: the file has no entry or server {name}, and no server on a machine of that name{hint}"

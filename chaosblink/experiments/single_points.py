@@ -5,6 +5,9 @@ machine. It has no file, and is named SUBJECT-SUFFIX, as in `queue-kill`: the su
 which fault. The steps are in `chaosblink.runs.taking_away`.
 
 Their component is `servers`, the whole platform. So every store is measured, and all must be redundant afterwards.
+
+`parts` are the platform file's entries, by kind of server. Its *other* servers are those of no product that we know.
+The names `each-server-SUFFIX` and `server-NAME-SUFFIX` are placeholders until `for_servers` has looked up the servers.
 """
 
 from __future__ import annotations
@@ -55,11 +58,13 @@ class SinglePointExperiment(Experiment):
 
 def _faults_by_suffix(together: bool = False) -> dict[str, str]:
     """Return the faults that can take a server away, or several `together`, by the suffix of their experiments."""
-    return {
-        traits.way or fault: fault
-        for fault, traits in recording_traits.of_engine().items()
-        if traits.done and not (together and traits.splits)
-    }
+    by_suffix = {}
+    for fault, traits in recording_traits.of_engine().items():
+        can_take_away = bool(traits.done)  # only such faults have this word for their effect, as in `killed`
+        would_split_victims = together and traits.splits  # a partition would cut them off from each other too
+        if can_take_away and not would_split_victims:
+            by_suffix[traits.way or fault] = fault
+    return by_suffix
 
 
 def experiments(parts: Parts) -> dict[str, Experiment]:
@@ -68,23 +73,23 @@ def experiments(parts: Parts) -> dict[str, Experiment]:
 
 
 def _of_file(parts: Parts) -> Iterator[Experiment]:
-    place = "node" if parts.in_cluster else "machine"
     for kind in filter(is_other, parts):
         name = kind.removeprefix(PREFIX)
-        yield from (
-            _experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
-            for suffix in _faults_by_suffix()
-        )
+        for suffix in _faults_by_suffix():
+            yield _experiment(parts, name, suffix, f"a server of {name}", victim=f"{kind}/any")
+    place = "node" if parts.in_cluster else "machine"
+    stores_with_a_leader = [components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading]
     for suffix in _faults_by_suffix(together=True):
         for group in parts.content.get(GROUPS, {}):
             yield _experiment(parts, group, suffix, f"the group {group}", group=group)
-        for store in (components.KNOWN[kind] for kind in parts if components.KNOWN[kind].leading):
-            name, leader = f"{store.name}-{store.leading}-{place}", f"{store.name}/{store.leading}"
+        for store in stores_with_a_leader:
+            subject = f"{store.name}-{store.leading}-{place}"
             in_words = f"everything on the {place} of the {store.title} {store.leading}"
-            yield replace(
-                _experiment(parts, name, suffix, in_words, victim=leader, whole_machine=True), only_if_named=True
-            )
-        yield replace(_experiment(parts, EACH, suffix, "each server in turn"), only_if_named=True, rounds=1)
+            leader = f"{store.name}/{store.leading}"
+            leaders_machine = _experiment(parts, subject, suffix, in_words, victim=leader, whole_machine=True)
+            yield replace(leaders_machine, only_if_named=True)
+        each_server = _experiment(parts, EACH, suffix, "each server in turn")
+        yield replace(each_server, only_if_named=True, rounds=1)
 
 
 def of_one_server(name: str, parts: Parts) -> Experiment | None:
@@ -118,7 +123,8 @@ def split_name(name: str) -> tuple[str, str]:
 
 def _expanded(chosen: Experiment, target: FileTarget) -> list[Experiment]:
     """Return the experiments for a placeholder: one for each server, or for the one that it names."""
-    if not isinstance(chosen, SinglePointExperiment) or {"victim", "group"} & _arguments(chosen).keys():
+    is_placeholder = isinstance(chosen, SinglePointExperiment) and not {"victim", "group"} & _arguments(chosen).keys()
+    if not is_placeholder:
         return [chosen]
     subject, suffix = split_name(chosen.name)
     by_name: dict[str, Experiment] = {}
@@ -136,17 +142,18 @@ def _expanded(chosen: Experiment, target: FileTarget) -> list[Experiment]:
 
 def _with_victims(chosen: SinglePointExperiment, target: FileTarget) -> Experiment:
     """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
-    arguments, accepted = _arguments(chosen), {*target.settings.get(ACCEPTED, ())}
+    arguments = _arguments(chosen)
+    accepted = {*target.settings.get(ACCEPTED, ())}
     victims = _candidates(arguments, target)
     if "group" in arguments:
         may_stop = arguments["group"] in accepted
     else:
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
-    basic_faults = recording_traits.of(arguments["fault"]).builds_on
-    reasons = [
-        target.cannot_hit(each.name, one) for each in victims for one in basic_faults if isinstance(target, HostsTarget)
-    ]
+    basic_faults = recording_traits.of(arguments["fault"]).builds_on  # what each server must allow, such as `kill`
+    reasons = []
+    if isinstance(target, HostsTarget):
+        reasons = [target.cannot_hit(victim.name, fault) for victim in victims for fault in basic_faults]
     why = next(filter(None, reasons), "")
     patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too
     content = chosen.content | {"tags": list(tags)}
@@ -172,11 +179,12 @@ def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victim
     """Make one experiment. `victims` are the arguments of `take_away`, and `in_words` names them in the title."""
     name = f"{subject.replace('.', '-')}-{suffix}"  # with a dot, it would be taken for a file
     fault = _faults_by_suffix()[suffix]
-    traits, times = recording_traits.of(fault), _times(parts, name)
+    traits = recording_traits.of(fault)
+    times = _times(parts, name)
     event = f"{in_words} is {traits.done}"
     bounds = {"back_within": times.back_within, "redundant_within": times.redundant_within}
     content: dict[str, Any] = {
-        "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],
+        "title": event if subject.startswith(f"{ONE}-") else event[0].upper() + event[1:],  # a name keeps its case
         "description": DESCRIPTION,
         "tags": [SERVERS, TAKEN_AWAY, "every-store", methods.HELD],
         "extensions": [{"name": "chaosblink", "ends": methods.AFTER_STEPS, **bounds}],
@@ -189,6 +197,7 @@ def _experiment(parts: Parts, subject: str, suffix: str, in_words: str, **victim
         ],
     }
     content = methods.completed(content, Description(parts.content))
+    # That has added the steady state and a last wait, whose names would speak of a component called `servers`.
     steady = content["steady-state-hypothesis"]
     steady["title"] = steady["probes"][0]["name"] = "every server is in service, logins succeed"
     content["method"][-1]["name"] = "every server is in service again"
@@ -220,10 +229,12 @@ def _times(parts: Parts, name: str) -> _Times:
     settings = [description.settings(each, name) for each in description.components or [SERVERS]]
     of_paths = [scalars.whole_duration(path["back_within"]) for path in parts.paths.values() if "back_within" in path]
     back_within = max(*(each.back_within for each in settings), *of_paths, 0)
-    away = settings[0].hold_for or max(AWAY_S, back_within // 2)  # `describe` doubles a failure detector's timeout
-    longest = max(away, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
-    ttl = settings[0].ttl or min(longest, methods.LONGEST_TTL_S)
-    return _Times(back_within, max(each.redundant_within for each in settings), away, ttl)
+    # `chaosblink describe` suggests twice a failure detector's timeout as `back_within`, so half of it is that timeout.
+    away = settings[0].hold_for or max(AWAY_S, back_within // 2)
+    longest_fault_s = max(away, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
+    ttl = settings[0].ttl or min(longest_fault_s, methods.LONGEST_TTL_S)
+    redundant_within = max(each.redundant_within for each in settings)
+    return _Times(back_within=back_within, redundant_within=redundant_within, away=away, ttl=ttl)
 
 
 def _step(

@@ -1,7 +1,7 @@
 """Draws a storm from a seed: waves of two random faults in different stores, or of one if there is only one store.
 
 Each fault offers storms one or more cards: the arguments with which it may be drawn, and the stores that it suits.
-`chaosblink.runs.storm` injects the waves.
+A selector such as `STORE/primary` names a fault's victim. `chaosblink.runs.storm` injects the waves.
 """
 
 from __future__ import annotations
@@ -65,8 +65,13 @@ Victims = dict[str, tuple[str, ...]]
 def victims_among(names: Iterable[str]) -> Victims:
     """Return the selectors of the victims in each store. A leader is listed twice, so that it is hit more often."""
     kinds = [store.server for name in names if (store := stores.kind(name)) and store.server.leading]
+    # This order is part of what a seed means: another one would draw other storms.
     kinds.sort(key=lambda kind: (kind.has_sets, not kind.takes_clock_jumps))
-    return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
+    victims = {}
+    for kind in kinds:
+        roles = (kind.leading, *kind.working)  # `working` has the leader's role too
+        victims[kind.name] = tuple(f"{kind.name}/{role}" for role in roles)
+    return victims
 
 
 def _cards() -> list[tuple[str, traits.Card]]:
@@ -76,6 +81,7 @@ def _cards() -> list[tuple[str, traits.Card]]:
 
 
 def _stores_for(card: traits.Card, victims: Victims) -> list[str]:
+    """Return the stores that a card suits. Its `only_if` names an attribute that a store's class must have set."""
     return [store for store in victims if not card.only_if or getattr(components.KNOWN[store], card.only_if)]
 
 
@@ -85,7 +91,10 @@ def victims_of(target: Target) -> Victims:
 
 
 def patient_paths(spec: Spec) -> list[PathSpec]:
-    """Return every store's writers without a timeout, because a wave may hit any. Only they try a replaced leader."""
+    """Return the *patient* clients of every store, because a wave may hit any.
+
+    They write without a timeout, so only they keep trying a leader that has been replaced.
+    """
     one_path_each = {store_of(path.path): path for path in workload.every_stores_paths(spec)}
     return [patient for path in one_path_each.values() for patient in workload.patient_paths(spec, [path])]
 
@@ -112,19 +121,23 @@ def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | No
     store is hit. The faults in `without` are left out.
     """
     victims = victims_among(stores.names()) if victims is None else victims
-    generator, waves = random.Random(seed), []
+    generator = random.Random(seed)
     cards = [_Candidate(name, dict(card.arguments), _stores_for(card, victims)) for name, card in _cards()]
     cards = [card for card in cards if card.fault not in without and card.stores]
     deck = generator.sample(cards, len(cards))
-    for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):
-        deck += generator.sample(cards, len(cards))
-        drawn: dict[str, Drawn] = {}
-        for _ in range(min(2, len(victims))):
-            card = next(each for each in deck if set(each.stores) - set(drawn))
+    wave_count = whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S
+    faults_per_wave = min(2, len(victims))
+    waves = []
+    for number in range(1, wave_count + 1):
+        deck += generator.sample(cards, len(cards))  # another shuffled pack at the bottom, so that it never runs out
+        by_store: dict[str, Drawn] = {}
+        for _ in range(faults_per_wave):
+            card = next(each for each in deck if set(each.stores) - set(by_store))  # the first that suits a free store
             deck.remove(card)
-            store = generator.choice([store for store in card.stores if store not in drawn])
-            drawn[store] = Drawn(card.fault, generator.choice(victims[store]), card.arguments)
-        waves.append(Wave(number, list(drawn.values()), generator.randint(*HELD_S), generator.randrange(2**31)))
+            store = generator.choice([store for store in card.stores if store not in by_store])
+            by_store[store] = Drawn(card.fault, generator.choice(victims[store]), card.arguments)
+        held_s = generator.randint(*HELD_S)
+        waves.append(Wave(number, list(by_store.values()), held_s, seed=generator.randrange(2**31)))
     return waves
 
 

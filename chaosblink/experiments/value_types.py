@@ -1,7 +1,7 @@
 """Decides where a value in an experiment's file is text, although YAML would read a switch or a number.
 
 A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with `Written`
-values, which keep both the text and what YAML makes of it. `settled` then chooses one of the two for each value.
+values, which are strings that also keep what YAML makes of them (`meaning`). `settled` chooses one of the two for each.
 """
 
 from __future__ import annotations
@@ -18,6 +18,9 @@ TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "pa
 """Keys of an experiment whose values are taken as written."""
 OPTIONAL = ("arguments", "controls", "headers", "pauses", "secrets")
 """Keys of a step that count as absent if there is nothing below them."""
+_ONLY_A_REFERENCE = re.compile(r"\$\{\w+\}")
+_REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\{(\w+)\}")
+"""Matches `${name}`, with the name as group 1. It also matches `$$`, so that an escaped `$${name}` stays as it is."""
 
 
 def settled(content: dict[str, Any]) -> dict[str, Any]:
@@ -56,6 +59,7 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
     if isinstance(node, dict) and (as_text or is_data):
         return {str(key): _converted(inner, texts, as_text, is_data) for key, inner in node.items()}
     if isinstance(node, dict):
+        # Commands and our own functions convert their arguments themselves.
         takes_text = node.get("type") == "process" or str(node.get("module")).startswith(arguments.OURS)
         text_keys = (*TEXTS, "arguments") if takes_text else TEXTS
         return {
@@ -67,16 +71,22 @@ def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data:
         if as_text:
             return scalars.as_written(node)
         return node.meaning if is_data else _decimal(node)
-    if isinstance(node, str) and (as_text or not re.fullmatch(r"\$\{\w+\}", node)):  # alone, it keeps its type
-        return re.sub(r"\$\$|\$\{(\w+)\}", lambda match: texts.get(match[1], match[0]), node)
+    if isinstance(node, str):
+        if not as_text and _ONLY_A_REFERENCE.fullmatch(node):
+            return node  # the toolkit will replace it with the setting's value, of that value's type
+        return _REFERENCE_OR_ESCAPE.sub(lambda match: texts.get(match[1], match[0]), node)
     return node
 
 
 def _with_text_default(entry: dict[str, Any]) -> dict[str, Any]:
     """Keep the default of a setting from the environment as text if a number would lose a digit, as 1.10 does."""
     default = entry.get("default")
-    loses = isinstance(default, Written) and type(default.meaning) in (int, float) and str(default.meaning) != default
-    return entry | {"default": str(default)} if loses else entry
+    if not isinstance(default, Written):
+        return entry
+    is_number = type(default.meaning) in (int, float)
+    if is_number and str(default.meaning) != default:
+        return entry | {"default": str(default)}
+    return entry
 
 
 def _decimal(value: Written) -> Any:

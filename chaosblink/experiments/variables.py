@@ -1,7 +1,8 @@
 """Reads the values that a user gives to experiments with `--var` and `--var-file`, and warns of those that are unused.
 
 A value replaces an entry in the experiment's `configuration`, and takes that entry's type. A file is YAML or JSON with
-the blocks `configuration` and `secrets`, or a .env file, whose lines count as variables of the user's shell.
+the blocks `configuration` and `secrets`, or a .env file, whose lines join the variables of the user's shell (CALLERS).
+A `Written` value keeps the text as it was typed, and `scalars.meant` returns the switch or number that it stands for.
 """
 
 from __future__ import annotations
@@ -43,8 +44,9 @@ def of_pair(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
     left, equals, text = pair.partition("=")
     name, _, type_name = left.strip().partition(":")
     if equals and name and type_name in ("", "bool"):
-        return {name: _typed_like(True if type_name else configuration.get(name), text, f"--var {name}")}
-    with suppress(ValueError):
+        usual_value = True if type_name == "bool" else configuration.get(name)
+        return {name: _typed_like(usual_value, text, f"--var {name}")}
+    with suppress(ValueError):  # the Chaos Toolkit converts the other types, such as `int`
         if name:
             return dict(convert_vars([f"{left.strip()}{equals}{text}"]))
     raise FileError(f"--var {left}: write it as NAME=TEXT, or as NAME:int=5")
@@ -64,26 +66,41 @@ def check_used(
     if not pairs and not var_files:
         return
     reads = _UsedNames.of([each if isinstance(each, dict) else _content(each, description) for each in files])
-    sources = {f"--var {name}": name for name in (re.split("[:=]", pair)[0].strip() for pair in pairs)}
-    for source, name in sources.items():
-        if name not in reads.used | reads.keys and (near := get_close_matches(name.lower(), reads.used, 1, TYPO)):
-            raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {near[0]}?")
+    name_by_source = {}  # a source is where the user gave a value, in the words of our messages
+    for pair in pairs:
+        name = re.split("[:=]", pair)[0].strip()
+        name_by_source[f"--var {name}"] = name
+    for source, name in name_by_source.items():
+        _check_spelling(source, name, reads)
+
     for file in map(Path, var_files):
         if file.suffix.lower() in STRUCTURED:
             blocks = of_file(file, {})
-            sources |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
-            unread = [name for name in blocks.get("secrets", {}) if str(name) not in reads.words]
+            name_by_source |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
+            unread = [group for group in blocks.get("secrets", {}) if str(group) not in reads.words]
         else:
-            known = reads.by_environment() | set(re.findall(REFERENCE, text_files.read_text(file)))
-            unread = [name for name, _ in _env_lines(file) if name not in known]
+            used_by_other_lines = set(re.findall(REFERENCE, text_files.read_text(file)))
+            effective = reads.by_environment() | used_by_other_lines
+            unread = [name for name, _ in _env_lines(file) if name not in effective]
         if unread:
             complain(f"{file}: {', '.join(map(str, unread))} may have no effect: no experiment reads that name")
-    for source, name in sources.items():
+
+    for source, name in name_by_source.items():
         if name in reads.used:
             continue
-        if (setting := reads.variables.get(name, name)) not in sources.values():
+        # The user may have named an environment variable, and not the setting that the experiment fills from it.
+        setting = reads.variables.get(name, name)
+        if setting not in name_by_source.values():
             raise FileError(f"{source} names a variable of the environment; the setting that reads it is {setting}")
         complain(f"{source} may have no effect: no experiment uses ${{{name}}}")
+
+
+def _check_spelling(source: str, name: str, reads: _UsedNames) -> None:
+    """Raise FileError for a name that no experiment has, but that resembles one which is used."""
+    if name in reads.used or name in reads.keys:
+        return
+    if similar := get_close_matches(name.lower(), reads.used, n=1, cutoff=TYPO):
+        raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {similar[0]}?")
 
 
 def _content(file: Path, description: methods.Description | None) -> dict[str, Any]:
@@ -124,6 +141,7 @@ class _UsedNames:
         return self.variables.keys() | self.in_commands | (self.plain & self.used)
 
     def _add(self, key: str, node: Any) -> None:
+        """Collect the names in a part of an experiment, which is the value of `key`."""
         self.keys.add(key)
         if isinstance(node, dict):
             if node.get("type") == "env":
@@ -142,7 +160,9 @@ class _UsedNames:
 
 def _typed_like(usual: Any, text: str, source: str) -> Any:
     """Return a given text as a switch or a number if the experiment's own value is one."""
-    usual = scalars.meant(usual.get("default") if isinstance(usual, dict) else usual)
+    if isinstance(usual, dict):  # a setting from the environment shows its type only by its default
+        usual = usual.get("default")
+    usual = scalars.meant(usual)
     if isinstance(usual, bool):
         try:
             return Written.of(text, scalars.switch(text))
@@ -159,31 +179,44 @@ def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
 
     Such a line also sets the value of that name in the `configuration`, unless the experiment reads it elsewhere.
     """
-    if (suffix := file.suffix.lower()) in STRUCTURED:
-        blocks = text_files.read_json(file) if suffix == ".json" else yaml_files.read_yaml(file, written=True)
-        blocks = blocks if scalars.meant(blocks) is not None else {}
-        if isinstance(blocks, dict) and set(blocks) <= {"configuration", "secrets"}:
-            blocks = {name: block for name, block in blocks.items() if scalars.meant(block) is not None}
-            if all(isinstance(block, dict) for block in blocks.values()):
-                return {**blocks, "configuration": _settings(blocks.get("configuration", {}), configuration, file)}
-        raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
-    own = {}
+    if file.suffix.lower() in STRUCTURED:
+        blocks = _read_blocks(file)
+        return {**blocks, "configuration": _settings(blocks.get("configuration", {}), configuration, file)}
+    replacing = {}
     for name, text in _env_lines(file):
         CALLERS[name] = text
-        if name in configuration and not isinstance(configuration[name], dict | list):
-            own[name] = text
-    return {"configuration": _settings(own, configuration, file)}
+        is_plain_setting = name in configuration and not isinstance(configuration[name], dict | list)
+        if is_plain_setting:
+            replacing[name] = text
+    return {"configuration": _settings(replacing, configuration, file)}
+
+
+def _read_blocks(file: Path) -> dict[str, Any]:
+    """Return the non-empty blocks of a YAML or JSON file; FileError if it holds anything else."""
+    is_json = file.suffix.lower() == ".json"
+    content = text_files.read_json(file) if is_json else yaml_files.read_yaml(file, written=True)
+    if scalars.meant(content) is None:
+        return {}
+    if isinstance(content, dict) and set(content) <= {"configuration", "secrets"}:
+        blocks = {name: block for name, block in content.items() if scalars.meant(block) is not None}
+        if all(isinstance(block, dict) for block in blocks.values()):
+            return blocks
+    raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
 
 
 def portable(file: Path) -> bytes:
     """Return a `--var-file` for a pod. A .env file's `${NAME}` is expanded here, where the caller's variables are."""
     if file.suffix.lower() in STRUCTURED:
         return text_files.read_text(file).encode()
-    quoted = ((name, re.sub(r"(['\\])", r"\\\1", value)) for name, value in _env_lines(file))
-    return "".join(f"{name}='{value}'\n" for name, value in quoted).encode()
+    lines = []
+    for name, value in _env_lines(file):
+        escaped = re.sub(r"(['\\])", r"\\\1", value)  # a backslash before each quote and backslash
+        lines.append(f"{name}='{escaped}'\n")
+    return "".join(lines).encode()
 
 
 def _settings(values: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
+    """Return a file's values, each plain text with the type of the setting that it replaces."""
     return {
         name: _typed_like(configuration.get(name), value, f"{file}: {name}") if type(value) is str else value
         for name, value in values.items()
@@ -193,11 +226,13 @@ def _settings(values: dict[str, Any], configuration: dict[str, Any], file: Path)
 def _env_lines(file: Path) -> Iterator[tuple[str, str]]:
     """Yield the names and values of a .env file; a message names the line and never its value."""
     for binding in parse_stream(io.StringIO(text_files.read_text(file))):
-        whole, name, value = binding.original.string, binding.key, binding.value
-        blank_lines = whole.removesuffix(whole.lstrip()).count("\n")  # the parser counts them as part of the binding
-        number = binding.original.line + blank_lines
-        place, written_value = f"{file}, line {number}", whole.partition("=")[2].lstrip()
-        if name is None and not binding.error:
+        name = binding.key
+        value = binding.value
+        raw_text = binding.original.string
+        blank_lines = raw_text.removesuffix(raw_text.lstrip()).count("\n")  # the parser counts them into the binding
+        place = f"{file}, line {binding.original.line + blank_lines}"
+        written_value = raw_text.partition("=")[2].lstrip()
+        if name is None and not binding.error:  # a comment, or the end of the file
             continue
         if name is None or value is None or not name.isidentifier() or "\0" in value:
             raise FileError(f"{place}: write it as NAME=VALUE, and close every quote")
@@ -207,6 +242,7 @@ def _env_lines(file: Path) -> Iterator[tuple[str, str]]:
 
 
 def _expanded(value: str, place: str) -> str:
+    """Replace each `${NAME}` in a value with a variable of the user's shell; FileError if that is not set."""
     parts = list(parse_variables(value))
     if any(isinstance(part, Variable) and part.default is None and part.name not in CALLERS for part in parts):
         raise FileError(f"{place}: a ${{NAME}} in the value is not set; put the value in single quotes if it is text")

@@ -1,7 +1,11 @@
 """The experiment of `chaosblink watch`, in which the user's own maintenance takes the place of the fault.
 
-It has no file. Its content, its bounds and its promises follow from the platform's description. The package
-`chaosblink.maintenance` carries it out.
+It has no file. Its content, its bounds and its promises follow from the platform's `description`, which is usually the
+user's platform file (`parts`). The package `chaosblink.maintenance` carries it out.
+
+A *promise* is a limit that the run checks with a named checker, and its sentence appears in the report. A *path* is one
+client's route to a server, and a *stock client* is a store's ordinary client library. `copies` is the number of each
+store's servers. The component SERVERS stands for the whole platform.
 """
 
 from __future__ import annotations
@@ -62,7 +66,7 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
     return replace(
         Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
         called=NAME,
-        set_number=1,
+        set_number=1,  # no replica set is chosen for a fault, so the plan need not draw one
         back_within_s=_longest_bounds(description).back_within,
         redis_wait=description.settings(SERVERS, NAME).redis_wait,
     )
@@ -70,8 +74,10 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
 
 def promised(watched: Maintenance, target: Target) -> list[Promise]:
     """Return the promises that judge the maintenance on a platform that is open."""
-    parts, copies = (target.parts, target.copies) if isinstance(target, FileTarget) else (None, {})
-    description, spec = _description_of(parts), workload.clients(target, NAME, target.state, [])
+    parts = target.parts if isinstance(target, FileTarget) else None
+    copies = target.copies if isinstance(target, FileTarget) else {}
+    description = _description_of(parts)
+    spec = workload.clients(target, NAME, target.state, [])  # the settings of our clients
     own = [_not_run_if_managed(each, description) for each in _own_promises(spec, description, copies)]
     return own + _usual_promises(watched, description, copies)
 
@@ -87,7 +93,10 @@ def _description_of(parts: Parts | None) -> Description:
 def _longest_bounds(description: Description) -> Settings:
     """Return the longest bounds of all components, because a maintenance may touch any of them."""
     every = [description.settings(name, NAME) for name in description.components or [SERVERS]]
-    return Settings(max(each.back_within for each in every), max(each.redundant_within for each in every))
+    return Settings(
+        back_within=max(each.back_within for each in every),
+        redundant_within=max(each.redundant_within for each in every),
+    )
 
 
 def _content(description: Description) -> dict[str, Any]:
@@ -108,12 +117,14 @@ def _content(description: Description) -> dict[str, Any]:
 
 
 def _own_promises(spec: Spec, description: Description, copies: dict[str, int]) -> list[Promise]:
-    """Return the promises that only a maintenance has; `copies` is the number of each store's servers."""
+    """Return the promises that only a maintenance has."""
     promises = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
     paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
-    for name in dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec)):
-        own = [path for path in paths if store_of(path).partition("-")[0] == name and not path.endswith("/read")]
-        promises += [replace(each, component=name) for each in _store_promises(name, own, description, copies)]
+    writing_paths = [path for path in paths if not path.endswith("/read")]
+    # The replica sets `KIND-1`, `KIND-2` and so on share their promises.
+    for kind in dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec)):
+        its_paths = [path for path in writing_paths if store_of(path).partition("-")[0] == kind]
+        promises += [replace(each, component=kind) for each in _store_promises(kind, its_paths, description, copies)]
     bounds = _longest_bounds(description)
     if logins_of(spec).offered:
         promise = _outage_promise("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
@@ -130,21 +141,24 @@ def _own_promises(spec: Spec, description: Description, copies: dict[str, int]) 
 
 def _store_promises(name: str, paths: list[str], description: Description, copies: dict[str, int]) -> Iterator[Promise]:
     """Yield one store's promises: about lost writes, about outages of its client `paths`, and about two leaders."""
-    store, title, settings = stores.kind(name), components.KNOWN[name].title, description.settings(name, NAME)
+    store = stores.kind(name)
+    title = components.KNOWN[name].title
+    settings = description.settings(name, NAME)
     assert store
-    read = {"stores": name, "copies": copies}
+    which_servers = {"stores": name, "copies": copies}
     if ms := 1000 * settings.may_lose:
         sentence = f"{title} loses only writes that it acknowledged within {{bound}} of an interruption or a failover"
-        loss = _promise(f"{name}-loss-is-bounded", sentence, "bounded_loss", ms, "ms", side="around", **read)
+        loss = _promise(f"{name}-loss-is-bounded", sentence, "bounded_loss", ms, "ms", side="around", **which_servers)
         yield replace(loss, reason=f"{name}.may_lose")
     else:
         sentence = f"{title} loses no write that it acknowledged to our clients"
-        yield _promise(f"{name}-loses-nothing", sentence, "durability", 0, "writes", **read)
+        yield _promise(f"{name}-loses-nothing", sentence, "durability", 0, "writes", **which_servers)
     yield _outage_promise(f"{name}-writes", f"Writes to {title}", "each_outage", settings.back_within, paths=paths)
     if store.stock_clients:
         subject = f"Our stock clients of {title}"
         yield _outage_promise(f"{name}-applications", subject, "each_stock_outage", settings.back_within, stores=name)
-    if store.names_servers and not store.server.all_write:
+    can_show_two_leaders = store.names_servers and not store.server.all_write  # its answers say which server sent them
+    if can_show_two_leaders:
         sentence = f"Two leaders of {title} never accept writes at the same time"
         yield _promise(f"{name}-one-leader-at-a-time", sentence, "leaders_take_turns", 0, "writes", stores=name)
 
@@ -156,8 +170,19 @@ def _outage_promise(name: str, subject: str, checker: str, seconds: int, **argum
 
 
 def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **arguments: Any) -> Promise:
-    reason, source = "Planned work should do no harm.", "docs/guides/maintenance.md"
-    made = Promise(name, sentence, SERVERS, [NAME], checker, bound, unit, reason, source, arguments)
+    """Return a promise about the whole platform. `arguments` are for its checker."""
+    made = Promise(
+        id=name,
+        sentence=sentence,
+        component=SERVERS,
+        experiments=[NAME],
+        checker=checker,
+        bound=bound,
+        unit=unit,
+        reason="Planned work should do no harm.",
+        source="docs/guides/maintenance.md",
+        arguments=arguments,
+    )
     return replace(made, case_name=sentence.replace("{bound}", "the limit"))
 
 
@@ -173,6 +198,7 @@ def _usual_promises(watched: Maintenance, description: Description, copies: dict
     applications = {*description.paths, "locustfile"}
     every = for_platform.promised([watched], description, copies)
     usual = [each for each in every if each.checker in _OF_EVERY_ROUND or each.component in applications]
+    # The promises about `may_lose` are not made for an experiment with our second tag, so ask again without it.
     of_one_fault = for_platform.promised([replace(watched, tags=(SERVERS,))], description, copies)
     usual += [each for each in of_one_fault if each.checker == "bounded_loss" and each.component in applications]
     return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in usual]
