@@ -21,6 +21,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from math import inf
 from pathlib import Path
 from types import FrameType
+from typing import NamedTuple
 
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import mailbox
@@ -34,6 +35,16 @@ LAST_OUTPUT_S = 1.0
 """Seconds for the last output to arrive. A server that the command has started may keep the pipe open for ever."""
 _TEE = "trap '' PIPE; exec tee /dev/fd/$1"
 """Copies its input to its output and to a descriptor, and goes on if that descriptor is closed."""
+_STDOUT, _STDERR = 1, 2
+
+
+class _Tap(NamedTuple):
+    """The two descriptors of a `tee` that feeds one of our output streams."""
+
+    for_command: int
+    """The command writes its output to this."""
+    copy: int
+    """We read a copy of that output from this."""
 
 
 def check(words: Sequence[str]) -> None:
@@ -54,28 +65,31 @@ def shown(words: Sequence[str]) -> list[str]:
             kept.append(word)
         elif kept[-1] != "...":
             kept.append("...")
-    return [word.encode(errors="replace").decode() for word in kept]
+    return [word.encode(errors="replace").decode() for word in kept]  # a file's name may not be valid UTF-8
 
 
 class Command:
     """The user's command beside a run. `failure` is None until it has ended, and then empty if it succeeded."""
 
     def __init__(self, words: Sequence[str], folder: Path) -> None:
-        self._words, self._folder = words, folder
-        self._run_is_over, self._done = threading.Event(), threading.Event()
+        self._words = words
+        self._folder = folder
+        self._run_is_over = threading.Event()
+        self._done = threading.Event()
+        """Set when the command has ended, or will never start."""
         self.started = False
         self.failure: str | None = None
 
     @contextmanager
     def when_ready(self, say: Callable[[str], None]) -> Iterator[None]:
         """Start the command when the run inside this block is ready. However the run ends, wait for the command."""
-        usual = signal.getsignal(signal.SIGINT)
+        previous_handler = signal.getsignal(signal.SIGINT)
 
         def interrupt(number: int, frame: FrameType | None) -> None:
-            if callable(usual) and not self._is_running:  # Ctrl-C reaches the command, and it decides
-                usual(number, frame)
+            if callable(previous_handler) and not self._is_running:  # Ctrl-C reaches the command, and it decides
+                previous_handler(number, frame)
 
-        if callable(usual):
+        if callable(previous_handler):
             signal.signal(signal.SIGINT, interrupt)
         threading.Thread(target=self._run_once, daemon=True).start()
         try:
@@ -85,7 +99,7 @@ class Command:
             if self._is_running:
                 say("the watch has ended, but your command goes on; waiting for it")
             self._done.wait()
-            signal.signal(signal.SIGINT, usual)
+            signal.signal(signal.SIGINT, previous_handler)
             if not self.started:
                 say("your command was not run")
 
@@ -99,8 +113,8 @@ class Command:
             until(lambda: self._run_is_over.is_set() or ready.exists(), inf, "the round is ready", every=0.05)
             if not self._run_is_over.is_set():
                 mailbox.send(self._folder, begins=shlex.join(shown(self._words)), wall=time.time_ns())
-                self.failure, ended = self._run()
-                mailbox.send(self._folder, ends=self.failure, at=ended)
+                self.failure, ended_ns = self._run()
+                mailbox.send(self._folder, ends=self.failure, at=ended_ns)
         finally:
             self._done.set()
 
@@ -110,40 +124,57 @@ class Command:
         variables = environment.CALLERS | {name: os.environ[name] for name in (HOLDER,) if name in os.environ}
         with ExitStack() as until_ended, ExitStack() as copies:
             try:
-                with ExitStack() as until_started:
-                    streams = [1] if os.path.sameopenfile(1, 2) else [1, 2]  # one pipe keeps the lines in order
-                    real = next(filter(os.isatty, streams), None)
-                    terminal = until_ended.enter_context(closing(Terminal(real))) if real else None
-                    tapped = [_tap(each, terminal if each == real else None, until_started, copies) for each in streams]
-                    out, err = tapped[0][0], tapped[-1][0]
-                    if terminal:
-                        process = terminal.start(self._words, variables, out, err)
-                        until_ended.enter_context(terminal.attached(process))
-                    else:
-                        process = subprocess.Popen(self._words, env=variables, stdout=out, stderr=err)
+                process, taps = self._start(variables, until_ended, copies)
             except OSError as error:
                 return f"could not be started: {error.strerror}", time.monotonic_ns()
-            self.started, ended = True, 0
+            self.started = True
+            ended_ns = 0
             try:
                 with suppress(OSError):  # our disk may be full
-                    ended = self._follow(process, {copy: Lines() for _, copy in tapped})
+                    ended_ns = self._follow(process, {tap.copy: Lines() for tap in taps})
             finally:
                 copies.close()  # or `tee` would block
                 code = process.wait()
-        return _failure(code), ended or time.monotonic_ns()
+        return _failure(code), ended_ns or time.monotonic_ns()
+
+    def _start(
+        self, variables: dict[str, str], until_ended: ExitStack, copies: ExitStack
+    ) -> tuple[subprocess.Popen[bytes], list[_Tap]]:
+        """Start the command with its output tapped. If ours goes to a terminal, the command gets a terminal too.
+
+        `until_ended` will close that terminal, and `copies` the descriptors from which we read the output.
+        """
+        with ExitStack() as until_started:
+            # If both our streams go to the same place, one pipe for both keeps the lines in order.
+            streams = [_STDOUT] if os.path.sameopenfile(_STDOUT, _STDERR) else [_STDOUT, _STDERR]
+            on_terminal = next(filter(os.isatty, streams), None)
+            terminal = until_ended.enter_context(closing(Terminal(on_terminal))) if on_terminal else None
+            taps = [_tap(each, terminal if each == on_terminal else None, until_started, copies) for each in streams]
+            out = taps[0].for_command
+            err = taps[-1].for_command
+            if terminal:
+                process = terminal.start(self._words, variables, out, err)
+                until_ended.enter_context(terminal.attached(process))
+            else:
+                process = subprocess.Popen(self._words, env=variables, stdout=out, stderr=err)
+        return process, taps
 
     def _follow(self, process: subprocess.Popen[bytes], copies: dict[int, Lines]) -> int:
-        """Send the command's lines to the round, and return when it ended (ns)."""
-        transcript, ended = Transcript(self._folder), 0
-        while not ended or (copies and time.monotonic_ns() < ended + LAST_OUTPUT_S * 1e9):
-            for copy in select.select(list(copies), [], [], 0.1)[0]:
-                data = os.read(copy, 65536)
-                transcript.add(copies[copy].feed(data) if data else copies.pop(copy).feed(b"\n"))
-            if not ended and process.poll() is not None:
-                ended = time.monotonic_ns()
+        """Send the command's lines to the round, and return when it ended (ns). `copies` are by their descriptors."""
+        transcript = Transcript(self._folder)
+        ended_ns = 0
+        while not ended_ns or (copies and time.monotonic_ns() < ended_ns + LAST_OUTPUT_S * 1e9):
+            readable, _, _ = select.select(list(copies), [], [], 0.1)
+            for copy in readable:
+                if data := os.read(copy, 65536):
+                    transcript.add(copies[copy].feed(data))
+                else:  # the stream has ended, and a newline completes its last line
+                    transcript.add(copies.pop(copy).feed(b"\n"))
+            if not ended_ns and process.poll() is not None:
+                ended_ns = time.monotonic_ns()
         transcript.add([line for rest in copies.values() for line in rest.feed(b"\n")])
         transcript.close()
-        return ended
+        return ended_ns
 
 
 def _failure(code: int) -> str:
@@ -152,8 +183,8 @@ def _failure(code: int) -> str:
     return f"ended with exit code {code}" if code else ""
 
 
-def _tap(stream: int, terminal: Terminal | None, until_started: ExitStack, copies: ExitStack) -> tuple[int, int]:
-    """Start a `tee` to one of our streams. Return the descriptor for the command, and one that yields a copy.
+def _tap(stream: int, terminal: Terminal | None, until_started: ExitStack, copies: ExitStack) -> _Tap:
+    """Start a `tee` that passes the command's output on to one of our streams, and gives us a copy.
 
     The stack `until_started` closes our ends of the pipes once the command has its own.
     """
@@ -172,4 +203,4 @@ def _tap(stream: int, terminal: Terminal | None, until_started: ExitStack, copie
         start_new_session=True,  # after Ctrl-C, the command may still have something to say
     )
     threading.Thread(target=tee.wait, daemon=True).start()
-    return inlet, copy
+    return _Tap(for_command=inlet, copy=copy)

@@ -1,5 +1,6 @@
 """The folder through which a round and the user's maintenance talk, and its relay to a round in a cluster.
 
+The round is the process that measures our clients for `chaosblink watch`, while the user's command runs in another.
 The round creates READY, and renames it to CLOSED when it stops listening. The other side appends JSON lines to
 MESSAGES. Each has `at`, the sender's monotonic clock in ns, and one of these keys:
 
@@ -31,7 +32,10 @@ CHUNK = 100_000
 _AWAIT = 'n=0; until [ -e "$1" ]; do [ $((n += 1)) -le 50 ] || exit 0; sleep 0.2; done; echo ready'
 """A shell script that waits up to 10 s for a file, and prints `ready` if it appears."""
 _WRITE = 'dd of="$1" bs=1 seek="$2" count="$3" conv=notrunc && wc -c <"$1"'
-"""Prints how much has arrived, because a busy cluster can close a command's input before it has delivered any."""
+"""A shell script that writes its input into a file at an offset, and prints the file's size.
+
+The size tells how much has arrived, because a busy cluster can close a command's input before it has delivered any.
+"""
 
 Execute = Callable[[list[str], bytes], str | None]
 """Runs a command with this input in the run's pod and returns its output; None unless the pod runs."""
@@ -64,9 +68,12 @@ class _Relay:
     """Carries READY out of the pod, and the messages into it. The maintenance may interrupt the cluster's API."""
 
     def __init__(self, folder: Path, execute: Execute, progress: Callable[[str], None]) -> None:
-        self._folder, self._execute, self._progress = folder, execute, progress
-        self._ready = self._warned = False
-        self._sent = 0
+        self._folder = folder
+        self._execute = execute
+        self._progress = progress
+        self._ready = False
+        self._warned = False
+        self._sent_bytes = 0
 
     def turn(self) -> None:
         """Carry what is due. After an error, the next turn tries it again."""
@@ -85,8 +92,8 @@ class _Relay:
     def _send(self) -> None:
         """Write at a fixed position, so that a repeat after a lost answer changes nothing."""
         with (self._folder / MESSAGES).open("a+b") as file:
-            file.seek(self._sent)
+            file.seek(self._sent_bytes)
             chunk = file.read(CHUNK)
-        words = ["sh", "-c", _WRITE, "dd", str(IN_POD / MESSAGES), str(self._sent), str(len(chunk))]
+        words = ["sh", "-c", _WRITE, "dd", str(IN_POD / MESSAGES), str(self._sent_bytes), str(len(chunk))]
         if chunk and (size := self._execute(words, chunk)):
-            self._sent = int(size)
+            self._sent_bytes = int(size)

@@ -15,52 +15,79 @@ from chaosblink.system.redaction import LEFT_OUT, NAMED, SHORTEST
 
 LONGEST = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""
-BURST, PER_SECOND, LAST = 500, 2, 20
-"""The lines that are recorded at once, then each second, and in any case at the end."""
+BURST = 500
+"""The lines that are recorded at once."""
+PER_SECOND = 2
+"""The lines that are recorded each second after such a burst."""
+LAST = 20
+"""The last lines, which are recorded in any case."""
 _ESCAPES = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*|[ -/]*[0-~])|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+"""Matches a terminal's escape sequences, such as colours and window titles, and control characters."""
 _KEY_BORDER = re.compile(rb"-----(BEGIN|END) [A-Z ]*PRIVATE KEY")
+_PARTIAL_END = 7
+"""Bytes: one fewer than the longest sequence that ends a full screen."""
 _FULL_SCREEN = re.compile(rb"(\x1b\[\?(?:47|1047|1049)h).*?(\x1b\[\?(?:47|1047|1049)l|\Z)", re.DOTALL)
-"""What an editor or a pager shows on the terminal's alternate screen, which may be a file of secrets."""
+"""What an editor or a pager shows on the terminal's alternate screen, which may be a file of secrets.
+
+Group 1 is the sequence that opens the screen. Group 2 is the one that ends it, or empty while it is still open.
+"""
 
 
 class Lines:
     """Splits one stream into lines, and drops those of private keys and of full-screen programs."""
 
     def __init__(self) -> None:
-        self._rest, self._in_key = b"", False
+        self._rest = b""
+        """The last line so far, which has no newline yet."""
+        self._in_key = False
 
     def feed(self, data: bytes) -> list[bytes]:
         """Return the lines that this data completes."""
         *lines, rest = _FULL_SCREEN.sub(_hidden, self._rest + data).split(b"\n")
-        self._rest = rest[-LONGEST - 2 :]
+        self._rest = rest[-LONGEST - 2 :]  # enough to see that a line is too long, even without a final \r
         return [kept for line in lines if (kept := self._kept(line)).strip()]
 
     def _kept(self, line: bytes) -> bytes:
+        """Return what may be recorded of a line. A private key becomes one placeholder."""
         if borders := _KEY_BORDER.findall(line):
             self._in_key = borders[-1] == b"BEGIN"
             return LEFT_OUT.encode() if b"BEGIN" in borders else b""
-        line = b"" if self._in_key else line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar's last state
+        if self._in_key:
+            return b""
+        line = line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar redraws after each \r; keep its last state
         return line if len(line) <= LONGEST else b"[a long line is left out]"
 
 
 def _hidden(screen: re.Match[bytes]) -> bytes:
-    """Drop a screen. While it is open, keep its start, and what may be the beginning of its end."""
-    return b"" if screen[2] else screen[1] + screen[0].removeprefix(screen[1])[-7:].replace(b"\n", b" ")
+    """Drop a full screen. While it is still open, keep just enough to recognize it again when more data comes."""
+    opening, ending = screen.groups()
+    if ending:
+        return b""
+    maybe_start_of_ending = screen[0].removeprefix(opening)[-_PARTIAL_END:]
+    return opening + maybe_start_of_ending.replace(b"\n", b" ")
 
 
 class Transcript:
     """Sends a command's lines to the round. After a flood, it says how many it has left out."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder, self._allowed, self._at = folder, float(BURST), time.monotonic_ns()
-        self._skipped, self._last = 0, deque[bytes](maxlen=LAST)
+        self._folder = folder
+        self._allowed = float(BURST)
+        """How many lines may be sent now: a token bucket."""
+        self._at = time.monotonic_ns()
+        """When the latest lines were printed."""
+        self._skipped = 0
+        self._last = deque[bytes](maxlen=LAST)
+        """The latest of the skipped lines."""
+        # The values of the user's environment variables whose names suggest a secret.
         values = (value for name, value in environment.CALLERS.items() if re.search(f"(?i){NAMED}", name))
         self._secrets = [line for value in values for line in value.splitlines() if len(line) >= SHORTEST]
 
     def add(self, lines: list[bytes]) -> None:
         """Send lines that have just been printed."""
-        before, self._at = self._at, time.monotonic_ns()
-        self._allowed = min(BURST, self._allowed + PER_SECOND * (self._at - before) / 1e9)
+        now = time.monotonic_ns()
+        self._allowed = min(BURST, self._allowed + PER_SECOND * (now - self._at) / 1e9)
+        self._at = now
         if count := min(len(lines), int(self._allowed)):
             self._allowed -= count
             self._send(lines[:count])
@@ -83,7 +110,12 @@ class Transcript:
 def cleaned(lines: list[str], secrets: Collection[str]) -> list[str]:
     """Return the same number of lines, without secrets and without a terminal's control sequences."""
     plain = [_ESCAPES.sub("", line) for line in lines]
-    if any("\n" in line for line in plain):  # a test's note
+    if any("\n" in line for line in plain):  # only a note from a test has newlines of its own
         return [without_secrets(line, secrets).replace("\n", " ") for line in plain]
-    together = without_secrets("\n".join(plain), secrets).split("\n") if plain else []  # each call reads files
-    return together if len(together) == len(plain) else [without_secrets(line, secrets) for line in plain]
+    if not plain:
+        return []
+    # `without_secrets` reads files at each call, so we try one call for all lines. That fails if it joins some.
+    together = without_secrets("\n".join(plain), secrets).split("\n")
+    if len(together) == len(plain):
+        return together
+    return [without_secrets(line, secrets) for line in plain]

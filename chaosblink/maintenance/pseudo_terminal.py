@@ -1,6 +1,8 @@
 """Gives the command of `chaosblink watch` a pseudo-terminal, and relays the real one's keys, size and hang-up.
 
-Pagers and editors read keys from the terminal of their output, so one terminal must serve for both.
+We record the command's output, so it cannot write to the real terminal directly. But pagers and editors read keys from
+the terminal of their output, so the pseudo-terminal must serve for both. The command runs below `session_leader.py`,
+the `leader`, which stops and ends as the command does. `command.py` copies the output from `master`.
 """
 
 from __future__ import annotations
@@ -32,10 +34,11 @@ class Terminal:
         self._usual: list[Any] | None = None
         """The real terminal's settings, while it is raw."""
         try:
-            self._keys = os.open("/dev/tty", os.O_RDONLY)
+            self._keys = os.open("/dev/tty", os.O_RDONLY)  # from which we read the user's keys
         except OSError:  # we have no controlling terminal, as under `su -c`
             self._keys = os.dup(0 if os.isatty(0) else real)
-        if self._in_foreground():  # otherwise, these are the settings of the shell's prompt
+        # Copy the real terminal's settings, unless we are a background job: they are then those of the shell's prompt.
+        if self._in_foreground():
             termios.tcsetattr(self.slave, termios.TCSANOW, termios.tcgetattr(real))
         self._resize()
 
@@ -71,25 +74,31 @@ class Terminal:
             self._restore()
 
     def _relay(self, leader: subprocess.Popen[bytes], over: threading.Event) -> None:
+        """Pass on keys, the window's size, Ctrl-Z and a hang-up, until the command has ended."""
         try:
             while not over.is_set() and leader.returncode is None:
                 self._resize()
                 if _has_stopped(leader):
                     self._suspend(leader)
-                elif not (self._in_foreground() and self._pass_keys()):
+                    continue
+                has_waited_for_keys = self._in_foreground() and self._pass_keys()
+                if not has_waited_for_keys:
                     over.wait(_LOOK_EVERY_S)
         except (OSError, termios.error):
             with suppress(OSError):
-                if not os.isatty(self._real) and (job := os.tcgetpgrp(self.master)) > 0:  # the window was closed
+                window_was_closed = not os.isatty(self._real)
+                if window_was_closed and (job := os.tcgetpgrp(self.master)) > 0:
                     os.killpg(job, signal.SIGHUP)
 
     def _pass_keys(self) -> bool:
         """Wait briefly for keys and pass them on; False if the command has no room for more."""
         if self._usual is None:
             self._make_raw()
-        if not select.select([], [self.master], [], 0)[1]:
+        _, has_room, _ = select.select([], [self.master], [], 0)
+        if not has_room:
             return False
-        if select.select([self._keys], [], [], _LOOK_EVERY_S)[0]:
+        has_keys, _, _ = select.select([self._keys], [], [], _LOOK_EVERY_S)
+        if has_keys:
             os.write(self.master, os.read(self._keys, 256))
         return True
 
@@ -102,7 +111,8 @@ class Terminal:
             termios.tcsetattr(self._keys, termios.TCSANOW, mode)
 
     def _restore(self) -> None:
-        usual, self._usual = self._usual, None
+        usual = self._usual
+        self._usual = None
         if usual:
             with suppress(termios.error):  # the window was closed
                 termios.tcsetattr(self._keys, termios.TCSANOW, usual)
@@ -110,7 +120,8 @@ class Terminal:
     def _suspend(self, leader: subprocess.Popen[bytes]) -> None:
         """Stop our own job after Ctrl-Z, and continue the command after `fg`."""
         self._restore()
-        subprocess.run(["/bin/sh", "-c", "kill -TSTP 0"], check=False)  # it stops with us, and so ends after `fg`
+        # This shell stops our whole process group, and itself with it. So the call returns only after `fg` or `bg`.
+        subprocess.run(["/bin/sh", "-c", "kill -TSTP 0"], check=False)
         if self._in_foreground():
             self._make_raw()
         leader.send_signal(signal.SIGCONT)

@@ -3,6 +3,10 @@
 That happens if it changes our password or the CA, moves the service to a new server, or replaces members. Such a store
 is "unseen", and its promises become unknown rather than broken. The record about it has the reason (`why`), and either
 the `errors` that our clients now get, the new leader (`moved_to`), or the `retired` servers.
+
+The platform file lists the user's servers and our accounts. A store's *service* is the address through which clients
+reach its leader. The round of `chaosblink watch` calls `look` after the maintenance, and the other functions when it
+reads what each server holds.
 """
 
 from __future__ import annotations
@@ -30,6 +34,7 @@ from chaosblink.recording.round_facts import Unseen
 from chaosblink.waiting import Timeout, until
 
 _OTHER_CA = re.compile("certificate verify failed(?!.*(expired|mismatch|not yet valid))")
+"""Matches a TLS error that is due to an unknown CA, and not to a certificate's dates or names."""
 _NEW_SECRET_WITHIN_S = 5.0
 """Seconds for which a refusal must last, because an agent may be about to replace the secret's file."""
 
@@ -42,9 +47,10 @@ def look(target: Target) -> dict[str, Unseen]:
         nonlocal by_store
         assert isinstance(target, FileTarget)
         spec = workload.clients(target, MAINTENANCE, target.state, [])
-        every = [stores.of(spec, name) for name in stores.written_to(spec)]
-        by_store = {store.server.name: unseen for store in every if (unseen := _of_store(target, store))}
-        return not any("errors" in each for each in by_store.values())
+        all_stores = [stores.of(spec, name) for name in stores.written_to(spec)]
+        by_store = {store.server.name: unseen for store in all_stores if (unseen := _of_store(target, store))}
+        is_locked_out = any("errors" in unseen for unseen in by_store.values())
+        return not is_locked_out
 
     if isinstance(target, FileTarget):
         with suppress(Timeout):
@@ -65,24 +71,30 @@ def _of_store(target: FileTarget, store: Store) -> Unseen | None:
         return {"why": str(reason), "errors": [*store.lockout_reasons]}
     except Exception as error:  # client libraries raise their own types; the clients record any outage
         errors = str(error)
-    of_store = [
-        components.of(target, each) for each in store.spec.services if components.store_for(each) == store.server.name
-    ]
-    answers = {servers: servers.answers() for servers in of_store}
-    errors += "".join(f"\n{answer.trouble}" for each in answers.values() for answer in each.values())
-    replaced = (_replaced(target, servers, each) for servers, each in answers.items())
-    return _locked_out(target, store, errors) or next(filter(None, replaced), None)
+    # Ask the store's servers, and those that belong to it, such as its pooler.
+    kinds = [kind for kind in store.spec.services if components.store_for(kind) == store.server.name]
+    groups = [components.of(target, kind) for kind in kinds]
+    answers_by_group = {servers: servers.answers() for servers in groups}
+    for answers in answers_by_group.values():
+        errors += "".join(f"\n{answer.trouble}" for answer in answers.values())
+    if locked_out := _locked_out(target, store, errors):
+        return locked_out
+    for servers, answers in answers_by_group.items():
+        if replaced := _replaced(target, servers, answers):
+            return replaced
+    return None
 
 
 def _locked_out(target: Target, store: Store, errors: str) -> Unseen | None:
-    """Explain errors that are due to our stale account. If the CA's file is current, applications fail too."""
-    wrong = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
-    if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong):
+    """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
+    wrong_password = [pattern for pattern, step in store.server.advice().remedies.items() if step == WRONG_ACCOUNT]
+    if any(re.search(pattern, errors, re.IGNORECASE) for pattern in wrong_password):
         step = "use an account that stays valid" if in_cluster(target) else "keep the current one in a `file:`"
         return {
             "why": f"{store.server.title} no longer accepts our password; {step}",
             "errors": [*store.lockout_reasons],
         }
+    # If we follow the user's own CA file, it is current. The user's applications then fail too, which is a real outage.
     if _OTHER_CA.search(errors) and not rotation.is_followed(store.service.ca_file):
         step = "put both CAs into it first" if in_cluster(target) else "keep the current CAs in a `file:`"
         return {
@@ -93,46 +105,68 @@ def _locked_out(target: Target, store: Store, errors: str) -> Unseen | None:
 
 
 def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answer]) -> Unseen | None:
-    """Name the new members, if the cluster has one for each server that is out of service, and has dropped those."""
-    if in_cluster(target) or not (away := [one for one, answer in answers.items() if answer.trouble]):
+    """Return a record if the maintenance has replaced the servers that are out of service with unlisted ones."""
+    if in_cluster(target):  # there, the file selects pods by their labels, and so finds new ones
         return None
+    away = [one for one, answer in answers.items() if answer.trouble]
+    if not away:
+        return None
+    # `new` are the members that the working servers know and the file does not; `dropped` is the reverse.
     new, dropped = compare_members(servers, [one for one in servers.instances() if one not in away])
-    if dropped != away or len(new) - target.parts[servers.name].written.get(UNLISTED, 0) < len(away):
+    if dropped != away:
+        return None
+    tolerated_unlisted = target.parts[servers.name].written.get(UNLISTED, 0)
+    if len(new) - tolerated_unlisted < len(away):
         return None
     with suppress(PlatformError):  # its machine is gone
-        if any(map(target.lifetime, away)):  # it may be starting, under a name that the file does not use
+        still_runs = any(map(target.lifetime, away))
+        if still_runs:  # it may be starting, under a name that the file does not use
             return None
-    retired, successors = [one.name for one in away], ", ".join(map(str, new))
+    retired = [one.name for one in away]
+    successors = ", ".join(map(str, new))
     why = f"{servers.title} has replaced {', '.join(retired)} with {successors}, which the platform file does not list"
     return {"why": why, "retired": retired}
 
 
 def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
-    """Yield a line for each component in sight that has more members than the platform file counts."""
-    for kind, part in target.parts.items() if isinstance(target, FileTarget) else ():
-        if discovery_of(kind) and part.place != ENDPOINT and components.store_for(kind) not in unseen:
-            servers = components.of(target, kind)
-            working = [one for one, answer in servers.answers().items() if not answer.trouble]
-            new, unmatched = compare_members(servers, working)
-            if len(new) - sum(one in working for one in unmatched) > part.written.get(UNLISTED, 0):
-                yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
+    """Yield a line for each kind of server that has more members than the platform file counts, unless it is unseen."""
+    if not isinstance(target, FileTarget):
+        return
+    for kind, entry in target.parts.items():
+        can_list_members = discovery_of(kind) and entry.place != ENDPOINT
+        if not can_list_members or components.store_for(kind) in unseen:
+            continue
+        servers = components.of(target, kind)
+        working = [one for one, answer in servers.answers().items() if not answer.trouble]
+        new, unmatched = compare_members(servers, working)
+        # A working server that matches no member is one of the new ones, under a name that the file does not use.
+        known_by_another_name = sum(one in working for one in unmatched)
+        if len(new) - known_by_another_name > entry.written.get(UNLISTED, 0):
+            yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 
 
 def to_read(listed: list[Instance], unseen: Mapping[str, Unseen]) -> list[Instance]:
     """Return the servers that must have the writes: for a store that has moved, only its new leader."""
     moved = {name: Instance(**each["moved_to"]) for name, each in unseen.items() if "moved_to" in each}
     retired = {name for each in unseen.values() for name in each.get("retired", ())}
-    return [*(each for each in listed if each.component not in moved and each.name not in retired), *moved.values()]
+    remaining = [each for each in listed if each.component not in moved and each.name not in retired]
+    return [*remaining, *moved.values()]
 
 
 def doubted(read: FinalRead, unseen: Mapping[str, Unseen], earlier: list[Operation]) -> FinalRead:
-    """Return a read as incomplete if it cannot show a loss. `earlier` are the writes from before the maintenance."""
-    if not read.complete or not (record := unseen.get(read.store.partition("-")[0])):
+    """Mark the final read of an unseen store as incomplete, if a write that is missing from it would prove no loss.
+
+    `earlier` are the writes from before the maintenance.
+    """
+    kind = read.store.partition("-")[0]
+    record = unseen.get(kind)
+    if not read.complete or not record:
         return read
-    if "errors" in record:  # the service may lead elsewhere
+    if "errors" in record:  # we are locked out, so we cannot tell whether the service has moved too
         return replace(read, complete=False, why=record["why"])
-    if "moved_to" in record and {op.id for op in earlier if store_of(op.path) == read.store}.isdisjoint(read.ids):
-        return replace(
-            read, complete=False, why="it has none of our earlier writes, so the move may have left them out"
-        )
+    if "moved_to" in record:
+        earlier_ids = {op.id for op in earlier if store_of(op.path) == read.store}
+        if earlier_ids.isdisjoint(read.ids):
+            why = "it has none of our earlier writes, so the move may have left them out"
+            return replace(read, complete=False, why=why)
     return read

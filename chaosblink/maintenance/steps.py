@@ -1,7 +1,10 @@
 """The Chaos Toolkit action of `chaosblink watch`: lets the user's maintenance begin, and records what it does.
 
 The maintenance runs in another process, and reports through a folder, the mailbox. Its output goes to the round's
-timeline, with each server's version and start time before and after it. The timeline treats it as a fault.
+timeline, with each server's version and start time before and after it. `mark` adds an event to that timeline.
+
+The timeline treats the maintenance as a fault, which is `injecting`, has `bitten` (taken effect), and is `reverted`.
+A store is *unseen*, or out of our sight, if the maintenance has moved it or locked us out (`sight`).
 """
 
 from __future__ import annotations
@@ -47,11 +50,13 @@ SHOWN = 300
 def watch(longest_s: float, redundant_within: float) -> None:
     """Let the maintenance begin, record it for up to `longest_s`, and wait until every server is in service."""
     with failing():
-        target, folder = open_target(), mailbox.of_run()
+        target = open_target()
+        folder = mailbox.of_run()
         if folder is None or any((folder / name).exists() for name in (mailbox.READY, mailbox.CLOSED)):
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
-        mark(MAINTENANCE, {"before": (before := _servers(target))})
+        before = _servers(target)
+        mark(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
         listener = _Listener(folder, _secrets(target), services)
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
@@ -67,7 +72,9 @@ def watch(longest_s: float, redundant_within: float) -> None:
             _until_redundant(target, redundant_within)
     with failing():
         _renew_certificates(services)
-        mark(MAINTENANCE, {"after": (after := _servers(target))})
+        after = _servers(target)
+        mark(MAINTENANCE, {"after": after})
+    # Only now do we know the victims: the servers that have changed. Their keys are COMPONENT/NAME.
     victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
     mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
 
@@ -75,20 +82,25 @@ def watch(longest_s: float, redundant_within: float) -> None:
 def _until_redundant(target: Target, within: float) -> None:
     """Wait until every server is in service, except those of a store that the platform file no longer fits."""
     unseen: list[str] = []
-    why, began, reported_at = "", time.monotonic(), -inf
+    why = ""
+    began = time.monotonic()
+    reported_at = -inf
 
     def look() -> None:
         unseen[:] = sight.look(target)
 
     def redundant() -> bool:
         nonlocal why, reported_at
-        if why and (now := time.monotonic()) > reported_at + _REPORT_EVERY_S:
-            reported_at, left = now, within - (now - began)
-            mark("mark", {"text": f"waiting up to {left:.0f} s for every server to be back: {why}", TO_USER: True})
+        now = time.monotonic()
+        if why and now > reported_at + _REPORT_EVERY_S:
+            reported_at = now
+            left_s = within - (now - began)
+            mark("mark", {"text": f"waiting up to {left_s:.0f} s for every server to be back: {why}", TO_USER: True})
         why = _not_back(target, unseen)
         return not why
 
-    with repeated(look, _LOOK_EVERY_S), suppress(Timeout):  # a promise judges the timeline
+    # A timeout is no error here: the promise about redundancy is judged later, from the timeline.
+    with repeated(look, _LOOK_EVERY_S), suppress(Timeout):
         until(redundant, within, "every server is back", every=0.2)
     for line in sight.newcomers(target, unseen):
         mark("mark", {"text": f"warning: {line}", TO_USER: True})
@@ -109,11 +121,14 @@ class _Listener:
 
     def __init__(self, folder: Path, secrets: list[str], services: Services) -> None:
         self._services = services
-        self._folder, self._secrets, self._messages = folder, secrets, Tail(folder / mailbox.MESSAGES)
+        self._folder = folder
+        self._secrets = secrets
+        self._messages = Tail(folder / mailbox.MESSAGES)
         self._offset: int | None = None
         """What turns the sender's clock into ours; None before its first message."""
         self._ended = False
         self.since = time.monotonic_ns()
+        """When the round became ready for the maintenance (ns)."""
 
     def listen(self, longest_s: float) -> None:
         """Say that the round is ready, and return when the maintenance has ended or is overdue."""
@@ -121,7 +136,8 @@ class _Listener:
 
         def over() -> bool:
             nonlocal failure
-            if time.monotonic_ns() - self.since > 1e9 * (BEGINS_WITHIN_S if self._offset is None else longest_s):
+            limit_s = BEGINS_WITHIN_S if self._offset is None else longest_s
+            if time.monotonic_ns() - self.since > 1e9 * limit_s:
                 return True
             try:
                 self._read()
@@ -137,8 +153,12 @@ class _Listener:
                 (self._folder / mailbox.READY).rename(self._folder / mailbox.CLOSED)
         text = "the maintenance has ended"
         if not self._ended:
-            late = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
-            text = failure or ("the maintenance did not report its start" if self._offset is None else late)
+            if failure:
+                text = failure
+            elif self._offset is None:
+                text = "the maintenance did not report its start"
+            else:
+                text = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
             mark(MAINTENANCE, {"unfinished": text})
         mark("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
 
@@ -146,13 +166,17 @@ class _Listener:
         messages = list(self._messages.new_lines(skip_torn=False))
         if messages:  # the command may have replaced a secret
             self._secrets = [*{*self._secrets, *logs.secrets_of(self._services)}]
+        # Each message has one of these keys, whose value is its text.
         keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
         texts = output.cleaned([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
         for message, key, text in zip(messages, keys, texts, strict=True):
             now = time.monotonic_ns()
-            if self._offset is None:  # two machines' clocks may differ, but it began between our signal and now
-                began = now - (time.time_ns() - message["wall"])
-                self._offset = min(max(self.since, began), now) - message["at"]
+            if self._offset is None:
+                # The first message has the sender's time of day, which tells its age. Two machines' clocks may differ,
+                # but it was surely sent between our signal and now.
+                age_ns = time.time_ns() - message["wall"]
+                sent_at = min(max(self.since, now - age_ns), now)
+                self._offset = sent_at - message["at"]
             at = min(now, message["at"] + self._offset)
             if key == "line":
                 mark("mark", {"text": OUTPUT + text[:SHOWN]}, at)
@@ -192,6 +216,7 @@ def _servers(target: Target) -> dict[str, dict[str, Any]]:
 
 
 def _server(target: Target, instance: Instance) -> dict[str, Any]:
+    """Return one server's process, image and version, as far as they can be read."""
     facts: dict[str, Any] = {}
     with suppress(PlatformError):
         server = target.server(instance) if isinstance(target, HostsTarget) else None
@@ -207,8 +232,10 @@ def _server(target: Target, instance: Instance) -> dict[str, Any]:
 
 
 def _version(target: Target, instance: Instance) -> str:
-    if isinstance(target, FileTarget) and stores.kind(instance.component):  # its account is no administrator
+    # A platform file's account is no administrator, so we ask a store as our clients do.
+    if isinstance(target, FileTarget) and stores.kind(instance.component):
         spec = workload.clients(target, MAINTENANCE, target.state, [])
         [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == instance.component]
         return stores.of(spec, name).version(instance)
-    return components.of(target, instance.component).version_of(instance).removesuffix("not told")
+    version = components.of(target, instance.component).version_of(instance)
+    return version.removesuffix("not told")  # the placeholder for a server that reports none
