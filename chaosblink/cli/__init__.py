@@ -78,8 +78,9 @@ def main() -> None:
       chaosblink check --platform my.yaml        try it without a fault
       chaosblink run --platform my.yaml          kill each leader, write a report
     """
-    environment.isolate()
+    environment.isolate()  # drops variables such as PGHOST, which would redirect our own clients
     terminal.use_utf8()
+    # Under sudo, the files that we create in these folders go back to the user, who could not remove them otherwise.
     give_back_at_exit(ROOT)
-    give_back_at_exit(Path(sys.prefix))  # or users could not remove what Python compiled there as root
-    give_back_at_exit(RUNS.parents[1], RUNS.parent.name)
+    give_back_at_exit(Path(sys.prefix))  # Python writes compiled modules there
+    give_back_at_exit(RUNS.parents[1], RUNS.parent.name)  # the folder `reports`

@@ -1,4 +1,8 @@
-"""Commands around a platform file: `describe`, `check`, and for a cluster `allow`, `disallow` and `fetch`."""
+"""Commands around a platform file: `describe`, `check`, and for a cluster `allow`, `disallow` and `fetch`.
+
+A platform file lists the user's servers. An *agent* is our pod on each node of a cluster, which injects the faults.
+The parameter `name` names the platform. Each command imports what it needs late, so that `--help` stays quick.
+"""
 
 from __future__ import annotations
 
@@ -46,23 +50,24 @@ def describe(
     It changes nothing, and prints where accounts are, never a password. In a cluster it needs the right to list pods
     and services in all namespaces. If it may also list Secrets and EndpointSlices, it guesses less.
     """
-    where = {key: value for key, value in (("engine", engine), ("ssh", ssh)) if value}
+    engine_options = {key: value for key, value in (("engine", engine), ("ssh", ssh)) if value}
     if address:
         from chaosblink.discovery import from_address
 
-        if project or containers or where:
+        if project or containers or engine_options:
             raise PlatformError("--from finds the servers by itself; leave out the options for containers")
         click.echo(from_address.described(address))
         return
     if project or containers:
         from chaosblink.discovery import containers as inventory
 
-        click.echo(inventory.described(project, containers, where))
+        click.echo(inventory.described(project, containers, engine_options))
         return
-    if where or not (os.environ.get(CONTEXT) or os.environ.get(TARGET) == "kind" or names.in_pod()):
+    cluster_is_chosen = os.environ.get(CONTEXT) or os.environ.get(TARGET) == "kind" or names.in_pod()
+    if engine_options or not cluster_is_chosen:
         from chaosblink.cli import finding
 
-        click.echo(finding.described(where))
+        click.echo(finding.described(engine_options))
         return
     from chaosblink.discovery.pods import described
     from chaosblink.platforms.kubernetes.api import connect
@@ -151,4 +156,4 @@ def fetch(name: str, image: str) -> None:
     from chaosblink.runs import jobs
 
     api = connect(name)
-    jobs.fetch(api, image or agents_image(api), "", progress())
+    jobs.fetch(api, image or agents_image(api), name_prefix="", progress=progress())

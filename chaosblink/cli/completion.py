@@ -16,21 +16,21 @@ def script(command: click.Command, shell: str) -> str:
     completer = get_completion_class(shell)
     if completer is None or shell not in SHELLS:
         raise PlatformError(f"no completion for {shell!r}; there is one for {', '.join(SHELLS)}")
-    # not .source(), which starts bash to check its version
-    maker = completer(command, {}, "chaosblink", VARIABLE)
-    return str(maker.source_template % maker.source_vars())
+    # click's own `source()` would start bash to check its version, so we fill in its template ourselves.
+    completion = completer(command, ctx_args={}, prog_name="chaosblink", complete_var=VARIABLE)
+    return str(completion.source_template % completion.source_vars())
 
 
-def experiments(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
-    """Return all experiments."""
+def experiments(_context: click.Context, _parameter: click.Parameter, typed: str) -> list[CompletionItem]:
+    """Complete the name of an installed experiment."""
     from chaosblink.experiments import experiment
 
-    return matching(list(experiment.known()), begun)
+    return matching(list(experiment.known()), typed)
 
 
-def matching(names: list[str], begun: str) -> list[CompletionItem]:
+def matching(names: list[str], typed: str) -> list[CompletionItem]:
     """Return the names that begin with what the user has typed."""
-    return [CompletionItem(name) for name in names if name.startswith(begun)]
+    return [CompletionItem(name) for name in names if name.startswith(typed)]
 
 
 @click.command(name="completion")

@@ -31,7 +31,7 @@ from chaosblink.system.text_files import FULL, REMEDIES, unwritten
 from chaosblink.system.version import commit
 from chaosblink.waiting import Timeout
 
-SILENT = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
+NO_ANSWER = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
 """Exceptions of client libraries (psycopg, redis, hvac, requests, httpx) for a server that does not answer."""
 DIAGNOSES = ("status", "doctor")
 """Commands that a plug-in may add, and that say more about an error."""
@@ -47,7 +47,7 @@ class CommandLine(click.Group):
         self._guard = guard
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run a command within the `guard`, which comes from `clear_errors_of`."""
+        """Run a command within the `guard`, a decorator that prints our own errors and an interrupt as one line."""
         return self._guard(super().invoke)(ctx)
 
     def main(self, *arguments: Any, **options: Any) -> Any:
@@ -91,7 +91,8 @@ def _discard(descriptor: int) -> None:
 def _hang_up(_number: int, _frame: object) -> NoReturn:
     """End as after Ctrl-C when the terminal closes; discard further output, because writing it would fail."""
     for stream in (1, 2):
-        if stat.S_ISCHR(os.fstat(stream).st_mode) and not os.isatty(stream):
+        was_the_terminal = stat.S_ISCHR(os.fstat(stream).st_mode) and not os.isatty(stream)  # a device, but no tty now
+        if was_the_terminal:
             _discard(stream)
     raise KeyboardInterrupt
 
@@ -113,13 +114,14 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
 
     The next step names `status` and `doctor` only if they are among the `commands` that are installed.
     """
-    survey = "`chaosblink status`" if "status" in commands else "`chaosblink check --platform FILE`"
+    diagnosis = "`chaosblink status`" if "status" in commands else "`chaosblink check --platform FILE`"
     if isinstance(error, PlatformError):
         return str(error)
     if isinstance(error, Timeout):
-        return f"{error}; {survey} says what is missing"
-    if SILENT & {kind.__name__ for kind in type(error).__mro__}:
-        return f"a server does not answer ({_summary(error)}): {survey} says which"
+        return f"{error}; {diagnosis} says what is missing"
+    class_names = {kind.__name__ for kind in type(error).__mro__}  # by name, so that we need not import the libraries
+    if NO_ANSWER & class_names:
+        return f"a server does not answer ({_summary(error)}): {diagnosis} says which"
     if platform.system() != "Linux" and _is_only_on_linux(error):
         return f"this command needs Linux, and this is {platform.system()}: run it on a Linux machine"
     if limit := _exhausted_limit(error):
@@ -129,12 +131,15 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
         return ""
     if error.errno == errno.EADDRINUSE:
         return f"{error.strerror}: stop the program that listens there"
-    if isinstance(error, FileNotFoundError) and error.filename and "/" not in str(error.filename):
+    is_bare_name = error.filename and "/" not in str(error.filename)  # as that of a program which is sought in PATH
+    if isinstance(error, FileNotFoundError) and is_bare_name:
         step = "`chaosblink doctor` says what is missing here" if "doctor" in commands else "install it"
         return f"there is no program {error.filename}: {step}"
-    if error.errno in FULL:  # this error names no file
+    if error.errno in FULL:  # a failed write usually names no file
         return str(unwritten(error.filename or _full_disks(), error))
-    return str(unwritten(error.filename, error)) if error.filename and error.errno in REMEDIES else ""
+    if error.filename and error.errno in REMEDIES:
+        return str(unwritten(error.filename, error))
+    return ""
 
 
 def _is_only_on_linux(error: BaseException) -> bool:
@@ -147,6 +152,7 @@ def _is_only_on_linux(error: BaseException) -> bool:
 def _exhausted_limit(error: BaseException) -> str:
     """Return what has run out, if the error says so."""
     number = getattr(error, "errno", None)
+    # EAGAIN has many causes. It means the limit of processes only in the functions of Python that start one.
     not_forked = number == errno.EAGAIN and any(
         frame.name in ("_execute_child", "spawnv_passfds") for frame in traceback.extract_tb(error.__traceback__)
     )
@@ -164,8 +170,8 @@ def _summary(error: BaseException) -> str:
 
 def _full_disks() -> str:
     """Return the full disks among those that commands write to."""
-    output = Path("/proc/self/fd/1").resolve()
-    places = {nearest(place.absolute()) for place in (RUNS, state_root(), Path(tempfile.gettempdir()), output)}
+    standard_output = Path("/proc/self/fd/1").resolve()
+    places = {nearest(place.absolute()) for place in (RUNS, state_root(), Path(tempfile.gettempdir()), standard_output)}
     disks = [(str(place), shutil.disk_usage(place)) for place in sorted(places)]
     return " and ".join(place for place, disk in disks if disk.total and disk.free < FULL_BELOW) or "a file"
 
@@ -176,7 +182,7 @@ def _unforeseen(error: BaseException) -> str:
     details += without_secrets("".join(traceback.format_exception(error)))
     for folder in (tempfile.gettempdir, state_root, Path.home, Path.cwd):
         with contextlib.suppress(OSError, RuntimeError):
-            handle, name = tempfile.mkstemp(".txt", "chaosblink-error-", folder())  # of mode 0600
+            handle, name = tempfile.mkstemp(suffix=".txt", prefix="chaosblink-error-", dir=folder())  # of mode 0600
             try:
                 with os.fdopen(handle, "w", encoding="utf-8", errors="replace") as file:
                     file.write(details)

@@ -43,12 +43,12 @@ class _Survey:
 def described(where: dict[str, str]) -> str:
     """Return the file for the only servers in containers; otherwise PlatformError with the command for each choice.
 
-    A cluster is only named, because it is not touched unless the user names it.
+    We never contact a cluster that the user has not named, so the kubeconfig's contexts are only offered as choices.
     """
     survey = _in_containers(where)
     choices = survey.choices
     try:
-        contexts = None if where else kubeconfig.contexts()
+        contexts = None if where else kubeconfig.contexts()  # options for containers rule out a cluster
     except PlatformError:
         if not choices:
             raise
@@ -58,7 +58,7 @@ def described(where: dict[str, str]) -> str:
         [(options, choice)] = choices.items()
         also = f"; for a cluster, add {' or '.join(clusters)}" if clusters else ""
         click.echo(f"chaosblink: found servers in containers, as with {options}{also}", err=True)
-        return inventory.described(*choice)
+        return inventory.described(choice.project, choice.containers, choice.where)
     if choices or clusters:
         rule = "a cluster is touched only if it is named; " if clusters else ""
         raise PlatformError(f"{rule}choose what to describe: {', or '.join([*choices, *clusters])}")
@@ -79,24 +79,30 @@ def _no_cluster(contexts: list[str] | None) -> str:
 
 def _in_containers(where: dict[str, str]) -> _Survey:
     """Ask the engine that the user has named, or else each one that answers."""
-    survey, seen = _Survey(), set()
-    for program in [where["engine"]] if "engine" in where else engine.PROGRAMS:
-        place = where | {"engine": program}
+    survey = _Survey()
+    seen_ids = set()
+    programs = [where["engine"]] if "engine" in where else engine.PROGRAMS
+    for program in programs:
+        engine_options = where | {"engine": program}
         try:
-            projects = inventory.running(place)
+            projects = inventory.running(engine_options)  # containers outside any Compose project are under ""
         except PlatformError:
             if "engine" in where:
                 raise
             continue
         survey.engines.append(program)
         for project, containers in projects.items():
-            if (ids := frozenset(each.inspected["Id"] for each in containers)) in seen:  # `docker` may lead to Podman
+            ids = frozenset(each.inspected["Id"] for each in containers)
+            if ids in seen_ids:  # `docker` may be an alias of Podman, which then lists everything twice
                 continue
-            seen.add(ids)
-            servers = () if project else tuple(sorted(each.name for each in containers if each.kind))
-            words = ["--compose", project] if project else [word for name in servers for word in ("--container", name)]
-            if any(each.kind for each in containers):
-                survey.choices[shlex.join([*words, "--engine", program])] = _Choice(project, servers, place)
+            seen_ids.add(ids)
+            known_servers = tuple(sorted(each.name for each in containers if each.kind))  # of products that we know
+            if known_servers and project:
+                options = ["--compose", project, "--engine", program]
+                survey.choices[shlex.join(options)] = _Choice(project, (), engine_options)
+            elif known_servers:
+                options = [word for name in known_servers for word in ("--container", name)] + ["--engine", program]
+                survey.choices[shlex.join(options)] = _Choice(project, known_servers, engine_options)
             elif project:
                 survey.without_servers.append(project)
     if "ssh" in where and not survey.engines:

@@ -37,20 +37,30 @@ class ByTask(CommandLine):
     def __init__(self, *arguments: Any, tasks: Tasks, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._tasks = tasks
-        del self.commands  # other packages import this one, so theirs are loaded at the first use
+        # Remove click's attribute, so that the property below applies. Plug-ins import this package, so we can load
+        # their commands only at the first use.
+        del self.commands
 
     @cached_property
     def _all_tasks(self) -> list[Tasks]:
-        added = plugins.every("commands").values()
-        return [self._tasks, *({OTHERS: {each: ""}} if isinstance(each, click.Command) else each for each in added)]
+        """Our own commands, and then those of each plug-in."""
+        all_tasks = [self._tasks]
+        for added in plugins.every("commands").values():
+            is_single_command = isinstance(added, click.Command)
+            all_tasks.append({OTHERS: {added: ""}} if is_single_command else added)
+        return all_tasks
 
     @cached_property
     def commands(self) -> dict[str, click.Command]:  # type: ignore[override]
         """Every command by its name."""
-        return {str(each.name): each for tasks in self._all_tasks for lines in tasks.values() for each in lines}
+        by_name: dict[str, click.Command] = {}
+        for tasks in self._all_tasks:
+            for lines in tasks.values():
+                by_name |= {str(command.name): command for command in lines}
+        return by_name
 
     def advisable(self) -> Container[str]:
-        """Return the commands that are loaded; loading the others may be what has failed."""
+        """Return the commands that an error may recommend. Load none for that, because loading may have failed."""
         loaded: Container[str] = vars(self).get("commands", ())
         return loaded
 
@@ -59,7 +69,8 @@ class ByTask(CommandLine):
         by_task: dict[str, dict[str, str]] = defaultdict(dict)
         for task, lines in (entry for tasks in self._all_tasks for entry in tasks.items()):
             for command, line in lines.items():
-                if not any(command.name in earlier for earlier in by_task.values()):
+                is_listed = any(command.name in listed for listed in by_task.values())  # a replacement keeps that line
+                if not is_listed:
                     by_task[task][str(command.name)] = line or command.get_short_help_str(limit=1000)
         return by_task
 
@@ -82,10 +93,12 @@ class BySubject(cloup.Command):
         **options: Any,
     ) -> None:
         by_flag: dict[str, Any] = {flag: each for each in params for flag in each.opts}
-        grouped, further = [], subjects or {}
-        for subject in {**SUBJECTS, **further}:
+        own_subjects = subjects or {}
+        grouped = []
+        for subject in {**SUBJECTS, **own_subjects}:
             group = cloup.OptionGroup(subject)
-            for flag in (*SUBJECTS.get(subject, ()), *further.get(subject, ())):
+            for flag in (*SUBJECTS.get(subject, ()), *own_subjects.get(subject, ())):
                 by_flag[flag].group = group
                 grouped.append(by_flag[flag])
-        super().__init__(*arguments, params=[*grouped, *(each for each in params if each not in grouped)], **options)
+        others = [each for each in params if each not in grouped]
+        super().__init__(*arguments, params=[*grouped, *others], **options)

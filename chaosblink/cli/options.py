@@ -1,4 +1,8 @@
-"""What all commands share: the options that select the platform, errors as one line, progress."""
+"""What all commands share: the options that select the platform, errors as one line, and progress lines.
+
+Some options set an environment variable instead of a parameter, so that our child processes get them too. The *subject*
+is the version of the user's platform that a run tests.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ from chaosblink.system import scalars, subject
 from chaosblink.system.terminal import VERBOSE
 
 BAD_INPUT = 2
+"""The exit code if a command could not do its work."""
 ECHO_S = 2.0
 """Seconds within which tox, make or `timeout` pass on a signal that this process has already received."""
 
@@ -41,7 +46,7 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
                 sys.exit(BAD_INPUT)
             except KeyboardInterrupt:
                 click.echo(f"{program}: interrupted; {interrupted}", err=True)
-                sys.exit(130)
+                sys.exit(130)  # as a shell reports Ctrl-C
 
         return wrapped
 
@@ -52,7 +57,7 @@ clear_errors = clear_errors_of("chaosblink", "cleaned up")
 
 
 def _interrupt_once() -> None:
-    """Raise KeyboardInterrupt for SIGINT and SIGTERM, but not for an echo, which would abort the clean-up."""
+    """Raise KeyboardInterrupt for SIGINT and SIGTERM. Ignore a repeat within ECHO_S, which would abort the clean-up."""
     quiet_until = 0.0
 
     def interrupt(_number: int, _frame: object) -> None:
@@ -72,7 +77,8 @@ class Duration(click.ParamType):
     name = "duration"
 
     def __init__(self, least: float = 0, whole: bool = False) -> None:
-        self._least, self._read = least, scalars.whole_duration if whole else scalars.duration
+        self._least = least
+        self._read = scalars.whole_duration if whole else scalars.duration
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         """Return the seconds; a usage error for what is no duration, or too short."""
@@ -91,6 +97,7 @@ def to_environment(variable: str) -> Callable[[click.Context, click.Parameter, s
     def keep(context: click.Context, _option: click.Parameter, chosen: str | None) -> None:
         if chosen:
             set_until_closed(context, variable, chosen)
+        # TARGET is the kind of platform. To name a cluster's context implies that it is not the local one.
         if variable == CONTEXT and chosen and os.environ.get(TARGET, "local") == "local":
             set_until_closed(context, TARGET, "kubernetes")
 
@@ -101,9 +108,14 @@ def set_until_closed(context: click.Context, variable: str, value: str) -> None:
     """Set a variable of the environment while the command runs."""
     before = os.environ.get(variable)
     os.environ[variable] = value
-    context.call_on_close(
-        lambda: os.environ.pop(variable, None) if before is None else os.environ.update({variable: before})
-    )
+
+    def restore() -> None:
+        if before is None:
+            os.environ.pop(variable, None)
+        else:
+            os.environ[variable] = before
+
+    context.call_on_close(restore)
 
 
 def _stated_subject(context: click.Context, _option: click.Parameter, stated: str | None) -> None:
@@ -112,6 +124,7 @@ def _stated_subject(context: click.Context, _option: click.Parameter, stated: st
 
 
 def _subject_of_file(context: click.Context, _option: click.Parameter, file: Path | None) -> Path | None:
+    """Unless the user states the subject, take the commit of the repository around the platform file."""
     if file and subject.VARIABLE not in os.environ:
         set_until_closed(context, subject.VARIABLE, subject.current(file))
     return file
@@ -151,11 +164,12 @@ platform_option = click.option(
 
 
 def _write_result(context: click.Context, _option: click.Parameter, file: Path | None) -> None:
-    if file and not context.resilient_parsing:
+    """Arrange for `--result` to be written when the command ends. The pytest fixture starts its runs with it."""
+    if file and not context.resilient_parsing:  # that is set during shell completion
         from chaosblink.publish import result
         from chaosblink.runs import for_pytest, run_folder
 
-        for_pytest.end_with_it()
+        for_pytest.end_with_it()  # if a pytest has started us, stop when it dies
         result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder.FIRST_RUN))
 
 

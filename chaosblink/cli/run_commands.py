@@ -1,4 +1,9 @@
-"""Commands that test a platform and judge it: `run`, `rollback`, `report`, `combine`."""
+"""Commands that test a platform and judge it: `run`, `rollback`, `report`, `combine`.
+
+With `--platform FILE`, the platform is the user's own servers. Without it, it is one that a plug-in has started.
+`choices` are the parsed options of `run`, and `Earlier` names the runs with which a report compares this one.
+Each command imports what it needs late, so that `--help` stays quick.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +11,8 @@ import json
 import re
 import shutil
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import Field, fields
 from functools import partial
 from pathlib import Path
@@ -35,7 +41,7 @@ if TYPE_CHECKING:
 
 NO_VARIABLES = "--var and --var-file need a local platform or --platform: write the values into the experiment's file"
 _GATE_ROUNDS = 6
-"""Enough rounds to find a slowdown among 46 figures (`signoff.rank_test`)."""
+"""The rounds with which `--gate` can still prove a slowdown in one of a run's 46 figures (`signoff.rank_test`)."""
 _NOT_WITH_A_GATE = {
     "baseline": "--baseline",
     "confirm": "--confirm",
@@ -49,7 +55,8 @@ _NOT_WITH_A_GATE = {
 def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add a command-line option for each field of `Options`, whose metadata has its flag and its help."""
     for setting in reversed(fields(Options)):
-        flag, text = setting.metadata["flag"], setting.metadata["help"]
+        flag = setting.metadata["flag"]
+        text = setting.metadata["help"]
         add = click.option(flag, setting.name, default=setting.default, help=text, **_click_arguments(setting))
         command = add(command)
     return command
@@ -112,7 +119,7 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     2 when no run or comparison was possible, or the machine was too slow or too busy to judge a time.
     """
     if not file:
-        sys.exit(_run_in_place(open_target(name), listing, choices))
+        sys.exit(_run_without_file(open_target(name), listing, choices))
     from chaosblink.runs import from_file
 
     if listing:
@@ -139,7 +146,7 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
         chosen |= {"strict": True, "rounds": chosen["rounds"] or _GATE_ROUNDS}
         earlier = earlier.with_gate(gate)
     elif not any(chosen[name] for name in ("rounds", "only_round", "storm", "find_load")):
-        chosen["rounds"] = earlier.rounds(chosen["experiments"])
+        chosen["rounds"] = earlier.rounds(chosen["experiments"])  # as many as a comparison with the baseline needs
     if earlier.baseline:
         chosen["baseline_rates"] = json.dumps(earlier.baseline.load)
     return Options(**chosen), earlier
@@ -161,8 +168,8 @@ def installed_table() -> str:
     return experiment.table(complain, resolver.offered(complain=complain).experiments)
 
 
-def _run_in_place(target: Target, listing: bool, choices: dict[str, Any]) -> int:
-    """List or run the installed experiments on a target that another package's place has opened."""
+def _run_without_file(target: Target, listing: bool, choices: dict[str, Any]) -> int:
+    """List or run the installed experiments on a plug-in's platform, and return the exit code."""
     from chaosblink.experiments import resolver
     from chaosblink.runs import run_folder
     from chaosblink.runs.run import check_options, on
@@ -171,10 +178,12 @@ def _run_in_place(target: Target, listing: bool, choices: dict[str, Any]) -> int
         click.echo(installed_table())
         return 0
     options, earlier = read_choices(choices)
-    options, say = options.settled(), progress()
+    options = options.settled()  # draws the seed
+    say = progress()
     check_options(options, earlier)
     run_folder.check_parent()
-    return on(target, resolver.choose(options, complain=say).experiments, options, say, earlier)
+    experiments = resolver.choose(options, complain=say).experiments
+    return on(target, experiments, options, say, earlier)
 
 
 @click.command()
@@ -220,7 +229,7 @@ def report(
     check_distinct(baseline, run)
     earlier = Earlier.named(baseline, history, few_rounds)
     run = folder_for_report(run)
-    ask(run, promises)
+    ask(run, promises)  # stores which promises judge the run from now on
     page = publish(run, earlier)
     print_table(run)
     click.echo(f"report: {page}")
@@ -282,25 +291,34 @@ def combine(
         return
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
-    earlier, shards = Earlier.named(baseline, history, few_rounds), combining.read_shards(folders)
-    absent, entries = combining.missing(shards, expect), known.read(listed or "[]")
+    earlier = Earlier.named(baseline, history, few_rounds)
+    shards = combining.read_shards(folders)
+    absent = combining.missing(shards, expect)
+    known_failures = known.read(listed or "[]")  # it takes a file's name, or the list itself
     run = _new_folder(into, folders, shards[0].run.target)
-    try:
+    with _removed_on_error(run):
         combining.write(shards, absent, run)
         if listed:
             with circumstances.changed(run) as stored:
-                stored.known = entries
+                stored.known = known_failures
         page = publish(run, earlier)
-    except BaseException as error:
-        shutil.rmtree(run, ignore_errors=True)  # a part of the recordings could pass for the whole
-        if isinstance(error, OSError):
-            raise text_files.FileError(f"{run} cannot be made: {error}; check permissions and disk space") from None
-        raise
     print_table(run)
     if absent:
         click.echo(f"no folder has {', '.join(absent)}")
     click.echo(f"report: {page}")
     sys.exit(decide(run).code)
+
+
+@contextmanager
+def _removed_on_error(run: Path) -> Iterator[None]:
+    """Remove a combined run that the block could not finish, because a part of its recordings could pass for all."""
+    try:
+        yield
+    except BaseException as error:
+        shutil.rmtree(run, ignore_errors=True)
+        if isinstance(error, OSError):
+            raise text_files.FileError(f"{run} cannot be made: {error}; check permissions and disk space") from None
+        raise
 
 
 def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Path:

@@ -1,4 +1,8 @@
-"""Commands that only print: `show` for an experiment with its promises, and `schema` for the platform file."""
+"""Commands that only print: `show` for an experiment with its promises, and `schema` for the platform file.
+
+A platform file lists the user's servers, and `parts` are its entries. A promise is a limit that a run checks. Imports
+are late, so that `--help` stays quick.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ def show(experiment: str, file: Path | None) -> None:
     from chaosblink.platforms.file import platform_file
 
     parts = platform_file.read(file) if file else None
-    resolved = resolver.choose(Options((experiment,)), parts)
+    resolved = resolver.choose(Options(experiments=(experiment,)), parts)
     refuse(f"{name} cannot be run: {why}" for name, why in resolved.refusals.items())
     [chosen] = resolved.experiments
     click.echo(yaml.safe_dump(_plain(chosen), sort_keys=False, allow_unicode=True, width=116))
@@ -60,21 +64,25 @@ def _plain(chosen: Experiment) -> dict[str, Any]:
 
 
 def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
+    """Return the promises that would judge the experiment."""
     from chaosblink.experiments import for_platform
     from chaosblink.experiments.methods import Description
     from chaosblink.judgement import promises
 
     if parts is None:
-        every, place = promises.load(), "local"
+        all_promises = promises.load()
+        place = "local"
     else:
-        copies = {kind: len(part.servers) for kind, part in parts.items()}
-        every = for_platform.promised([chosen], Description(parts.content), copies)
+        servers_by_kind = {kind: len(part.servers) for kind, part in parts.items()}
+        all_promises = for_platform.promised([chosen], Description(parts.content), servers_by_kind)
         place = next(iter(parts.values())).place
-    named = {name for each in every for name in each.experiments}
-    if chosen.name in named:
-        return [each.on(place) for each in every if chosen.name in each.experiments]
+    # A promise's bound may depend on where the servers run, and `on` selects it.
+    experiments_with_promises = {name for promise in all_promises for name in promise.experiments}
+    if chosen.name in experiments_with_promises:
+        return [promise.on(place) for promise in all_promises if chosen.name in promise.experiments]
     # No promise names a user's own experiment, so it gets those that all experiments share.
-    return [*(each.on(place) for each in every if named <= set(each.experiments)), *promises.for_own_experiments()]
+    shared = [promise.on(place) for promise in all_promises if experiments_with_promises <= set(promise.experiments)]
+    return [*shared, *promises.for_own_experiments()]
 
 
 @click.command()

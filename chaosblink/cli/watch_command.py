@@ -1,4 +1,8 @@
-"""`chaosblink watch`: a run whose one round measures the user's own command."""
+"""`chaosblink watch`: a run whose one round measures the user's own command in place of a fault.
+
+It invokes `chaosblink run` with a special experiment, and starts the command in a thread when that run is ready. The
+two talk through a temporary folder, the mailbox.
+"""
 
 from __future__ import annotations
 
@@ -40,21 +44,25 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
 
     command.check(words)
     if not choices["file"]:
-        open_target(choices["name"])  # it must be up, because a run would remove a platform that it has started
+        # Fail unless the plug-in's platform is up: `run` would start one, and remove it again afterwards.
+        open_target(choices["name"])
     context = click.get_current_context()
     folder = context.with_resource(tempfile.TemporaryDirectory(prefix="chaosblink-watch-"))
     set_until_closed(context, MAILBOX, folder)
-    if sys.argv[-len(words) :] == [*words]:  # the run records its command line
+    # The run records its command line, so hide the command's arguments there: they may be secrets.
+    if sys.argv[-len(words) :] == [*words]:
         sys.argv[-len(words) :] = command.shown(words)
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
     defaults = run.make_context("run", [watched_maintenance.NAME], context.parent).params
     if choices["baseline"]:
         defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated
-    users_command, code = command.Command(words, Path(folder)), None
+    users_command = command.Command(words, Path(folder))
+    code = None
     with users_command.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
         try:
             context.invoke(run, **defaults | choices)
         except SystemExit as ended:
             code = ended.code
-    sys.exit(code or int(users_command.failure != ""))
+    command_succeeded = users_command.failure == ""  # it is None if the command never ran
+    sys.exit(code or (0 if command_succeeded else 1))
