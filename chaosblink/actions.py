@@ -1,5 +1,9 @@
 """Chaos Toolkit actions: break the instances that have a role now, and undo it again.
 
+A `victim` selects servers (instances) by kind and role, as in `COMPONENT/primary`. A fault lasts until `revert`, and
+undoes itself after `ttl` seconds at the latest. `failing` turns our errors into a failed action, and `breaking` also
+keeps other runs off the platform.
+
 Plug-ins add theirs to this module through the entry point `chaosblink.actions`.
 """
 
@@ -22,7 +26,7 @@ logger = logging.getLogger("chaostoolkit")
 SUCCESSOR_EVERY_S = 1.0
 """Seconds between two looks for the new leader. Each logs in to every server, which slows the switchover down.
 
-The observer times the switchover, on connections that it keeps.
+This does not limit our precision, because another process times the switchover, on connections that it keeps.
 """
 
 
@@ -76,7 +80,8 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
             target = open_target()  # before the fault, because a cluster's API would take CPU from the switchover
             check_successor(target, victim)
             effect = inject_fault("switchover", victim, ttl)
-            successor(target, victim, effect["victims"][0], every=SUCCESSOR_EVERY_S)
+            old_leader = effect["victims"][0]
+            successor(target, victim, old_leader, every=SUCCESSOR_EVERY_S)  # waits until another server leads
             if number < times:
                 rollback(target)
                 redundant_again(target, victim)
@@ -126,8 +131,9 @@ def isolate(
     """
     effect = inject_fault("isolate", victim, ttl, inbound=inbound, outbound=outbound, clients=clients)
     if restart:
+        component = victim.partition("/")[0]
         for name in effect["victims"]:
-            kill(f"{victim.partition('/')[0]}/={name}", ttl)
+            kill(f"{component}/={name}", ttl)  # by name, because its role may have changed by now
     return effect
 
 
@@ -178,7 +184,8 @@ def revert(victim: str = "") -> list[str]:
     With `victim`, undo only faults injected with the same selector.
     """
     with failing():
-        ended_early.record(target := open_target(), victim)
+        target = open_target()
+        ended_early.record(target, victim)  # notes the faults that have ended before this undo
         done = rollback(target, victim)
     if not victim:
         release()
@@ -187,5 +194,5 @@ def revert(victim: str = "") -> list[str]:
     return done
 
 
-add_activities(globals(), "actions")
-convert_calls(globals())
+add_activities(globals(), "actions")  # those of plug-ins
+convert_calls(globals())  # each action now converts its arguments from a file's text to the annotated types

@@ -1,4 +1,7 @@
-"""What Chaos Toolkit actions and probes share, the engine's as well as those of plug-ins."""
+"""What Chaos Toolkit actions and probes share, the engine's as well as those of plug-ins.
+
+A `Target` gives access to the platform under test. To *hold* it is to take the lock that keeps other runs off it.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,10 @@ def inject_fault(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[
 
 
 def detects_in_s(round_folder: Path, component: str) -> float:
-    """Return the failure detector's timeout from the settings that a round's run has recorded; 0 if it is not known."""
+    """Return the seconds after which a component's servers declare their leader dead; 0 if that is not known.
+
+    It follows from the settings in run.json. `round_folder` is RUN/EXPERIMENT/round-NN; a plain `chaos run` has none.
+    """
     try:
         run = run_facts.read_as_stored(round_folder.parents[1])
         return components.KNOWN[component].detects_in_s(run["settings"][component])

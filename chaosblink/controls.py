@@ -2,6 +2,10 @@
 
 They hold the platform against other runs, wait until the round's clients are ready, and mark each step on the round's
 timeline. At the end they undo every open fault. They also keep secrets out of the toolkit's log and journal.
+
+A *round* is one execution of an experiment by `chaosblink run`, which has clients under load meanwhile. It starts the
+toolkit early, and creates the file that the variable GO names when the fault may begin. A plain `chaos run` has no
+round. A *shared method* is a template from which an experiment's file may take its steps.
 """
 
 from __future__ import annotations
@@ -46,14 +50,16 @@ __all__ = [
 ]
 
 GO_WITHIN_S = 180.0
-"""Longer than a round waits for its clients' successes (60 s for writers, 90 s for logins)."""
+"""Seconds to wait for the round. It waits less for its clients' successes: 60 s for writers, 90 s for logins."""
+
+# The toolkit takes a module as a control, so the state of the current experiment is kept in its globals.
 _method_begun = threading.Event()
-"""Set once the current experiment's method has begun: a control is a module and has no other state."""
 _got_sigterm = threading.Event()
 _rolling_back = threading.Event()
 _holds = threading.Event()
-"""Set while the experiment may break the platform: it must not undo the faults of another run."""
+"""Set once we hold the platform. Otherwise we must undo nothing, because its faults may be those of another run."""
 _held = ExitStack()
+"""Releases the platform when it is closed."""
 SHORTEST_SECRET = 4
 """Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
 _secrets: set[str] = set()
@@ -77,9 +83,13 @@ def configure_control(
         probe["provider"] = {**provider, "arguments": {"components": [component]}}
         experiment["steady-state-hypothesis"] = {"title": title, "probes": [probe]}
     _secrets.update(_texts(secrets))
-    for control in get_controls(experiment) if secrets and LITERALS in secrets else ():
-        if "arguments" in (theirs := control.get("provider", {})):  # the toolkit configures a control with them as is
-            theirs["arguments"] = substitute(theirs["arguments"], None, {LITERALS: (secrets or {})[LITERALS]})
+    if secrets and LITERALS in secrets:
+        # We have replaced the secrets in other controls' arguments with references. The toolkit resolves none of those
+        # when it configures a control, so we do it here.
+        for control in get_controls(experiment):
+            its_provider = control.get("provider", {})
+            if "arguments" in its_provider:
+                its_provider["arguments"] = substitute(its_provider["arguments"], None, {LITERALS: secrets[LITERALS]})
 
 
 def before_experiment_control(
@@ -94,8 +104,8 @@ def before_experiment_control(
     _remember_sigterm()
     try:
         methods.complete(context, {})
-        hidden = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
-        arguments.prepare(context, configuration or {}, hidden)
+        secret_names = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
+        arguments.prepare(context, configuration or {}, secret_names)  # checks the arguments of our own steps
         target = open_target()
         if in_cluster(target):
             os.environ["KUBERNETES_CONTEXT"] = target.api.cluster  # chaosk8s would use the current context instead
@@ -139,9 +149,14 @@ def before_method_control(**_: Any) -> None:
     """Wait, in a round, until its clients are ready; from now on an unmet steady state is a deviation."""
     go = os.environ.get(GO)
     if go:
-        awaited(Path(go)).touch()
+        awaited(Path(go)).touch()  # tells the round that the steady state holds, and that we are waiting
+
+        def may_begin() -> bool:
+            _interrupt_after_sigterm()
+            return Path(go).exists()
+
         try:
-            until(lambda: _ended() or Path(go).exists(), GO_WITHIN_S, "the round is ready for the fault", every=0.02)
+            until(may_begin, GO_WITHIN_S, "the round is ready for the fault", every=0.02)
         except Timeout as timeout:
             raise InterruptExecution(f"{NOTHING_DONE}{timeout}") from None
     _method_begun.set()
@@ -154,7 +169,7 @@ def before_rollback_control(**_: Any) -> None:
 
 def before_activity_control(context: Activity, **_: Any) -> None:
     """Mark the start of a probe or action, or skip it if the experiment was told to end."""
-    _ended()
+    _interrupt_after_sigterm()
     mark("mark", {"text": f"{context['type']} begins: {context['name']}", context["type"]: context["name"]})
 
 
@@ -182,7 +197,7 @@ def _texts(secrets: Any) -> list[str]:
     return [secrets] if isinstance(secrets, str) else []
 
 
-def _hidden() -> set[str]:
+def _all_secrets() -> set[str]:
     """Return every secret of the experiment."""
     return _secrets | {value for name, value in os.environ.items() if name.startswith(SECRETS)}
 
@@ -194,14 +209,14 @@ def _redacted(value: Any) -> Any:
     if isinstance(value, (list, tuple)):
         return [_redacted(inner) for inner in value]
     if isinstance(value, str):
-        for secret in sorted(_hidden(), key=len, reverse=True):  # one may be part of another
+        for secret in sorted(_all_secrets(), key=len, reverse=True):  # one may be part of another
             value = value.replace(secret, "***") if len(secret) >= SHORTEST_SECRET else value
     return value
 
 
 def _without_secrets(record: logging.LogRecord) -> bool:
     """Remove the experiment's secrets from a line of the log."""
-    if _hidden():
+    if _all_secrets():
         record.msg, record.args = _redacted(record.getMessage()), None
         if record.exc_info:
             record.exc_text = _redacted(logging.Formatter().formatException(record.exc_info))
@@ -217,18 +232,17 @@ def _remember_sigterm() -> None:
     That handler raises an exception wherever the program is, and a client library that retries after any exception
     swallows it: the experiment would continue until it is killed.
     """
-    theirs = signal.getsignal(signal.SIGTERM)
+    toolkits_handler = signal.getsignal(signal.SIGTERM)
 
     def remember(number: int, frame: FrameType | None) -> None:
         _got_sigterm.set()
-        if callable(theirs):
-            theirs(number, frame)
+        if callable(toolkits_handler):
+            toolkits_handler(number, frame)
 
     signal.signal(signal.SIGTERM, remember)
 
 
-def _ended() -> bool:
-    """Return False; InterruptExecution once the experiment was told to end, unless it is already rolling back."""
+def _interrupt_after_sigterm() -> None:
+    """Raise InterruptExecution if we have received SIGTERM, unless the experiment is already rolling back."""
     if _got_sigterm.is_set() and not _rolling_back.is_set():
         raise InterruptExecution("SIGTERM signal received")
-    return False

@@ -1,5 +1,9 @@
 """Chaos Toolkit probes: is the platform steady, is a component redundant, is every fault undone?
 
+A *component* is a kind of server, and it is *redundant* if it can lose one. The *journal* on disk has an entry for each
+fault, which is *open* until it is undone. Within `chaosblink run`, `mark` adds an event to the timeline of the round,
+which is one execution of the experiment. `failing` turns our errors into a failed probe.
+
 Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
 """
 
@@ -31,11 +35,14 @@ from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
 
-STEADY_WITHIN_S, STEADY_IN_CLUSTER_S = 15.0, 45.0
-"""Seconds for a steady state to show: longer than two logins' deadline, shorter than a user would wait. In a cluster on
-two cores, a failure detector in a new pod reports every leader as down for over 17 s."""
-FAILOVER_S, LONGEST_FAILOVER_S = 180.0, 600.0
-"""Seconds for which `fails_over` holds a fault at least, and at most because of the servers' own settings."""
+STEADY_WITHIN_S = 15.0
+"""Seconds for a steady state to show: longer than two logins' deadline, shorter than a user would wait."""
+STEADY_IN_CLUSTER_S = 45.0
+"""The same in a cluster. On two cores, a failure detector in a new pod reports every leader as down for over 17 s."""
+FAILOVER_S = 180.0
+"""The fewest seconds for which `fails_over` waits for a new leader."""
+LONGEST_FAILOVER_S = 600.0
+"""The most seconds to which the servers' own settings can extend that wait."""
 LONGEST_HOLD_S = 3600.0
 """Seconds for which `clients_are_served` waits for the run; no time to live is longer."""
 RESTS_FOR, LONGEST_REST_S = 5, 2.0
@@ -83,20 +90,23 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
 
 def wait_for_redundancy(component: str, within: float) -> str:
     """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
-    servers, due = _component(component), 0.0
+    servers = _component(component)
+    next_check_at = 0.0
     answers: list[Redundancy] = []
 
-    def question() -> bool:
-        nonlocal due
-        if (now := time.monotonic()) < due:
+    def is_redundant() -> bool:
+        nonlocal next_check_at
+        began = time.monotonic()
+        if began < next_check_at:
             return False
-        answers.append(_redundant(servers, answers[-1] if answers else None))
-        took = time.monotonic() - now
-        due = now + took + min(RESTS_FOR * took, LONGEST_REST_S)
+        answers.append(_redundant(servers, before=answers[-1] if answers else None))
+        took_s = time.monotonic() - began
+        rest_s = min(RESTS_FOR * took_s, LONGEST_REST_S)
+        next_check_at = began + took_s + rest_s
         return answers[-1].ok
 
     try:
-        until(question, within, f"{component} is redundant", every=0.2)
+        until(is_redundant, within, f"{component} is redundant", every=0.2)
     except Timeout:
         return (answers[-1].why if answers else "") or "no answer"
     return ""
@@ -107,13 +117,15 @@ def becomes_led(component: str, within: float = 30.0) -> float:
 
     Use it before an action on a new leader: full redundancy comes later.
     """
-    servers, began = _component(component), time.monotonic()
+    servers = _component(component)
+    began = time.monotonic()
 
-    def leaders() -> bool:
-        return [servers.role(instance) in components.LEADING for instance in servers.instances()].count(True) == 1
+    def has_one_leader() -> bool:
+        leaders = [each for each in servers.instances() if servers.role(each) in components.LEADING]
+        return len(leaders) == 1
 
     with failing():
-        until(leaders, within, f"{component} has a leader", every=0.1)
+        until(has_one_leader, within, f"{component} has a leader", every=0.1)
     mark("mark", {"text": f"{component} has one leader"})
     return round(time.monotonic() - began, 3)
 
@@ -123,8 +135,10 @@ def another_leads(component: str, within: float = 30.0) -> bool:
 
     Use it to hold a fault for as long as a failover takes.
     """
-    target, servers = _target(), _component(component)
-    hit = {victim.instance for place in journal.open_faults(target) for victim in journal.load(place).victims}
+    target = _target()
+    servers = _component(component)
+    open_faults = map(journal.load, journal.open_faults(target))
+    hit = {victim.instance for fault in open_faults for victim in fault.victims}
 
     def led() -> bool:
         return any(servers.role(each) == servers.leading for each in servers.instances() if each.name not in hit)
@@ -143,20 +157,26 @@ def fails_over(component: str, within: float = 30.0) -> bool:
     It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
     """
     detects_s = detects_in_s(Path(os.environ.get(ROUND, "")), component)
-    led = another_leads(component, max(within, FAILOVER_S, min(2 * detects_s, LONGEST_FAILOVER_S)))
-    if led and (electors := components.KNOWN[component].elected_by):
+    servers_need_s = min(2 * detects_s, LONGEST_FAILOVER_S)
+    has_failed_over = another_leads(component, max(within, FAILOVER_S, servers_need_s))
+    if has_failed_over and (electors := components.KNOWN[component].elected_by):
         _until_no_dead_server_is_named(electors, within)
-    return led
+    return has_failed_over
 
 
 def _until_no_dead_server_is_named(electors: str, within: float) -> None:
-    """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
-    opened = map(journal.load, journal.open_faults(_target()))
-    entries = [entry for entry in opened if traits.holds_down(entry.fault, entry.arguments)]
-    dead, servers = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
+    """Wait until none of the `electors`, the servers that tell clients who leads, still names a dead one.
+
+    If the old leader returned before that, it would still get the clients' writes.
+    """
+    open_faults = map(journal.load, journal.open_faults(_target()))
+    deadly_faults = [fault for fault in open_faults if traits.holds_down(fault.fault, fault.arguments)]
+    dead = {victim.instance for fault in deadly_faults for victim in fault.victims}
+    servers = _component(electors)
 
     def announced() -> bool:
-        return not any(dead.intersection(servers.answer(each).views.values()) for each in servers.instances())
+        named_leaders = (servers.answer(each).views.values() for each in servers.instances())
+        return not any(map(dead.intersection, named_leaders))
 
     with suppress(Timeout):  # the checkers deal with an elector that never learns of it
         until(lambda: not dead or announced(), within, "no elector names the dead server", every=0.2)
@@ -169,6 +189,7 @@ def clients_are_served() -> bool:
     """
     if not os.environ.get(GO):
         return True
+    # Only the run sees its clients. We ask it by creating one file, and it answers by writing another.
     answer = Path(os.environ[ROUND], HOLD)
     awaited(answer).touch()
     with failing():
@@ -178,7 +199,8 @@ def clients_are_served() -> bool:
 
 def runs_again(within: float = BACK_OFF_S) -> float:
     """Wait until a kubelet has restarted every killed server that is not held down; return the seconds it took."""
-    target, began = _target(), time.monotonic()
+    target = _target()
+    began = time.monotonic()
     kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
     kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
     with failing():
@@ -232,9 +254,11 @@ def _redundant(servers: components.Server, before: Redundancy | None = None) -> 
 
 
 def _patience(within: float | None) -> float:
+    """Return `within`, or else the seconds that a steady state may take to show on this platform."""
     if within is not None:
         return within
-    return STEADY_IN_CLUSTER_S if extras.of(_target()).servers_move else STEADY_WITHIN_S
+    runs_in_pods = extras.of(_target()).servers_move
+    return STEADY_IN_CLUSTER_S if runs_in_pods else STEADY_WITHIN_S
 
 
 def _component(name: str) -> components.Server:
@@ -247,5 +271,5 @@ def _target() -> Target:
         return open_target()
 
 
-add_activities(globals(), "probes")
-convert_calls(globals())
+add_activities(globals(), "probes")  # those of plug-ins
+convert_calls(globals())  # each probe now converts its arguments from a file's text to the annotated types

@@ -1,7 +1,10 @@
 """The pytest plugin: the fixture `chaos`, its options, and a session's report (docs/guides/pytest.md).
 
-pytest loads it in every project, so it imports `testing` only when a test uses the fixture. The rules in that
-package's docstring apply here too.
+pytest loads it in every project, so it imports `testing` only when a test uses the fixture. It may be installed without
+the rest of BlinkChaos, so it must work with Python 3.10 and pytest 7 alone.
+
+Usually each use of the fixture starts a `chaosblink run`. But such a run may also start pytest after its own faults, so
+that the user's tests can check what it has recorded. That run is then *under way*.
 """
 
 from __future__ import annotations
@@ -28,7 +31,8 @@ _CALLS: pytest.StashKey[Calls] = pytest.StashKey()
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add our options, all with one prefix."""
     group = parser.getgroup("chaosblink", "faults under load (the fixture `chaos`)")
-    platform, options = "the platform file that names your servers", "further options of `chaosblink run`"
+    platform = "the platform file that names your servers"
+    options = "further options of `chaosblink run`"
     group.addoption("--chaos-platform", metavar="FILE", help=platform)
     group.addoption("--chaos-yes", action="store_true", help="allow faults on the servers of that file")
     group.addoption("--chaos-strict", action="store_true", help="fail instead of skipping if a time cannot be judged")
@@ -65,6 +69,7 @@ def chaos(pytestconfig: pytest.Config) -> Chaos:
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark a test that uses our fixture, also through others. A project's own `chaos` is another matter."""
     definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get("chaos", ())
+    # A fixture `chaos` that requests `chaos` only wraps another one. Of the others, the last is the one in effect.
     originals = [each for each in definitions if "chaos" not in each.argnames]
     if originals and originals[-1].func.__module__ == __name__:
         item.add_marker("chaos")
@@ -107,8 +112,9 @@ class _Reporter:
 
     def _conclude(self, session: pytest.Session, fail: Callable[[str, str], None]) -> None:
         self._concluded = True
-        shared, under_way = session.config.stash[SHARED], getattr(session.config, UNDER_WAY, None)
-        if not under_way and not shared.exists():
+        shared = session.config.stash[SHARED]
+        under_way = getattr(session.config, UNDER_WAY, None)
+        if not under_way and not shared.exists():  # no test has used the fixture
             return
         from .testing import conclusion
 
@@ -124,11 +130,13 @@ class _Reporter:
 
 
 def _add_failure(session: pytest.Session, name: str, message: str) -> None:
-    """Report a failed test that was never collected. `--last-failed` and `--stepwise` could not run it again."""
+    """Report a failure that is no test's, such as a lost write, as a failed test that was never collected."""
     manager = session.config.pluginmanager
+    # Hide it from the plugins of `--last-failed` and `--stepwise`, which could not run it again, and from the session.
     left_out = [each for each in map(manager.get_plugin, ("lfplugin", "stepwiseplugin", "session")) if each]
     log = manager.subset_hook_caller("pytest_runtest_logreport", left_out)
-    node, location = f"chaosblink::{name}", ("chaosblink", 0, name)
+    node = f"chaosblink::{name}"
+    location = ("chaosblink", 0, name)
     session.testscollected += 1
     session.config.hook.pytest_runtest_logstart(nodeid=node, location=location)
     log(report=pytest.TestReport(node, location, {}, "passed", None, "setup"))

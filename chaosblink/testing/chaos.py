@@ -1,7 +1,10 @@
 """Defines the pytest fixture `chaos`, through which a test injects a fault or has its own maintenance watched.
 
 Each call starts `chaosblink run` as a child process (`command`), and talks to it through files in that command's
-folder. Waiting is written once, as generators, for both `with` and `async with` (`steps`).
+folder. That run, the *engine*, injects a fault once in each *round*. The *block* is the body of a test's `with`.
+
+Waiting is written once, as generators, for both `with` and `async with` (`steps`). Such a generator yields None to
+wait. It yields the block's value to enter the block, and then receives the block's exception, or None.
 
 If `chaosblink run` has started pytest itself, its rounds are already over. The fixture then gets that run as
 `under_way`, and only returns what it has recorded.
@@ -51,7 +54,8 @@ def _fault_events(run: command.Command, name: str) -> list[dict[str, Any]]:
         timeline = Path((run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
     except FileNotFoundError:
         return []
-    events = [json.loads(line) for line in timeline.split(b"\n")[:-1] if b'"fault"' in line]
+    complete_lines = timeline.split(b"\n")[:-1]  # the run may be writing the last one
+    events = [json.loads(line) for line in complete_lines if b'"fault"' in line]
     return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == name]
 
 
@@ -59,7 +63,8 @@ class _Fault:
     """What plain and async tests know of a fault. `results` gets the round's result once the block has ended."""
 
     def __init__(self, run: command.Command, victims: list[str], results: list[Result]) -> None:
-        self._run, self._results = run, results
+        self._run = run
+        self._results = results
         self.victims = victims
         """The servers that it has hit."""
 
@@ -105,10 +110,11 @@ class Calls:
 
     def annotate(self, item: pytest.Item, report: pytest.TestReport) -> None:
         """Add the results that a test has made, or got as fixtures, to its report."""
-        given = [each for each in (getattr(item, "funcargs", None) or {}).values() if isinstance(each, Result)]
-        results = list(dict.fromkeys([*self.results, *given]))
-        about = {name for each in results for name in each.experiments}
-        vars(report)["chaos_experiment"] = about.pop() if len(about) == 1 else ""
+        fixture_values = (getattr(item, "funcargs", None) or {}).values()
+        from_fixtures = [each for each in fixture_values if isinstance(each, Result)]
+        results = list(dict.fromkeys([*self.results, *from_fixtures]))
+        experiments = {name for each in results for name in each.experiments}
+        vars(report)["chaos_experiment"] = experiments.pop() if len(experiments) == 1 else ""
         vars(report)["chaos_folders"] = [str(each.report.parent) for each in results]
         if report.failed:
             report.sections += [("chaosblink", str(each)) for each in results]
@@ -128,8 +134,12 @@ class Chaos:
         platform: Path | None = None,
         calls: Calls | None = None,
     ) -> None:
-        self._config, self._shared, self._under_way = config, shared, under_way
-        self._platform, self._calls = platform, calls or Calls()
+        """`shared` is the pytest session's temporary folder. `platform` replaces the file of `--chaos-platform`."""
+        self._config = config
+        self._shared = shared
+        self._under_way = under_way
+        self._platform = platform
+        self._calls = calls or Calls()
 
     def on(self, platform: str | os.PathLike[str]) -> Chaos:
         """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
@@ -148,7 +158,9 @@ class Chaos:
             folder = self._under_way.folder
             return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
         with ExitStack() as stack:
-            arguments = ["--rounds=1", *self._options(), *([] if rounds is None else [f"--rounds={rounds}"])]
+            arguments = ["--rounds=1", *self._options()]  # a later option overrides an earlier one
+            if rounds is not None:
+                arguments.append(f"--rounds={rounds}")
             run = steps.run(self._start(stack, [*arguments, "--", name], block=False))
             return steps.run(self._finish(run))
 
@@ -161,14 +173,16 @@ class Chaos:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
             run = yield from self._start(stack, [*self._options(), "--rounds=1", "--", experiment], block=True)
-            if not (yield from run.wait_in_steps(lambda: _fault_events(run, "bitten"))):
-                yield from self._finish(run)
+            is_running = yield from run.wait_in_steps(lambda: _fault_events(run, "bitten"))
+            if not is_running:
+                yield from self._finish(run)  # usually raises the run's own reason
                 raise AssertionError("no fault was injected, so the block was not run")
             results: list[Result] = []
-            error = yield fault_class(run, list(_fault_events(run, "bitten")[0]["victims"]), results)
-            expired = _fault_events(run, "reverted") or run.process.poll() is not None
+            victims = list(_fault_events(run, "bitten")[0]["victims"])
+            error = yield fault_class(run, victims, results)  # the test's block runs here
+            ended_too_early = _fault_events(run, "reverted") or run.process.poll() is not None
             results.append((yield from self._finish(run)))  # the data is checked, whatever the block found
-            if expired and error is None:
+            if ended_too_early and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
     def watch(self) -> steps.Block[Maintenance, Maintenance]:
@@ -181,12 +195,13 @@ class Chaos:
         with ExitStack() as stack:
             arguments = [*self._options(), "--rounds=1", "--", EXPERIMENT]
             run = yield from self._start(stack, arguments, block=False, watched=True)
-            if not (yield from run.wait_in_steps((run.folder / READY).exists)):
+            is_running = yield from run.wait_in_steps((run.folder / READY).exists)
+            if not is_running:
                 yield from self._finish(run)
                 raise AssertionError("the round did not begin, so the block was not run")
             results: list[Result] = []
             send(run.folder, begins="the test's block")
-            error = yield Maintenance(run.folder, results)
+            error = yield Maintenance(run.folder, results)  # the test's block runs here
             send(run.folder, ends="" if error is None else f"raised {type(error).__name__}")
             results.append((yield from self._finish(run)))
             if error is None:
@@ -195,7 +210,7 @@ class Chaos:
     def _start(
         self, stack: ExitStack, arguments: list[str], block: bool, watched: bool = False
     ) -> Generator[None, None, command.Command]:
-        """Start a command of the engine in its turn. It ends with the stack at the latest."""
+        """Wait until no other test's run is under way, and start ours. It ends with the stack at the latest."""
         if not command.engine_command():
             self._refuse(f"chaosblink is not installed: {command.HOW_TO_INSTALL}; {_LEAVE_OUT}")
         if not self._calls.busy.acquire(blocking=False):
@@ -212,7 +227,8 @@ class Chaos:
 
     def _options(self) -> list[str]:
         """Return pytest's options and settings as options of `chaosblink run`."""
-        config, option = self._config, self._config.option
+        config = self._config
+        option = config.option
         try:
             words = shlex.split(" ".join([config.getini("chaos_options"), *option.chaos_options]))
         except ValueError as error:
@@ -223,8 +239,12 @@ class Chaos:
             words.append(f"--platform={file}")
         elif file := config.getini("chaos_platform"):
             words.append(f"--platform={(config.inipath.parent if config.inipath else config.rootpath) / file}")
-        strict = option.chaos_strict or "--strict" in config.invocation_params.args  # pytest owns that name
-        return words + ["--yes"] * option.chaos_yes + ["--strict"] * strict
+        if option.chaos_yes:
+            words.append("--yes")
+        # pytest has its own `--strict`, so we cannot define one. But we take it as ours too.
+        if option.chaos_strict or "--strict" in config.invocation_params.args:
+            words.append("--strict")
+        return words
 
     def _finish(self, run: command.Command) -> Generator[None, None, Result]:
         """Let the fault end, and wait for the run's result."""

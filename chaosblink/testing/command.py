@@ -2,7 +2,8 @@
 
 A run has its own process, because it changes the environment and the signal handlers, and must outlive a killed pytest.
 `shared` is the temporary folder of a pytest session. It holds the lock, and a folder for each command with its output
-and its JSON result. Functions that return a generator wait in the manner of `steps`.
+and its JSON result. The *engine* is the program `chaosblink`, which may be installed apart from this pytest plugin.
+A function that returns a generator yields whenever it has to wait, so that async tests can use it too (`steps`).
 """
 
 from __future__ import annotations
@@ -21,10 +22,14 @@ from typing import IO, Any
 
 from . import steps
 
-OUTPUT, REFUSED = "output.log", "refused"
-"""What a command printed, in its folder, and the sign in the session's folder that one could not start."""
-_RESULT, _FORMAT = "result.json", 1
-"""The file that `run --result` writes, and the format of it that we can read."""
+OUTPUT = "output.log"
+"""In a command's folder: what it has printed."""
+REFUSED = "refused"
+"""In the session's folder: this file exists if some command could not start."""
+_RESULT = "result.json"
+"""In a command's folder: the file that `run --result` writes."""
+_FORMAT = 1
+"""The version of that file which we can read."""
 HOW_TO_INSTALL = (
     "in a checkout of BlinkChaos, run `pipx install --force ./chaosblink` or `uv tool install --reinstall ./chaosblink`"
 )
@@ -51,7 +56,10 @@ def environment() -> dict[str, str]:
 
 @contextmanager
 def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
-    """Wait until no run of this session is under way, and keep further ones waiting."""
+    """Wait until no run of this session is under way, and keep further ones waiting.
+
+    Callers that are not `alone` may have their turn together, but never beside a run.
+    """
     import fcntl  # Windows lacks it, and a project's other tests must still be collected there
 
     shared.mkdir(mode=0o700, exist_ok=True)
@@ -109,13 +117,17 @@ class Command:
     """A `chaosblink run` in progress."""
 
     def __init__(self, folder: Path, process: subprocess.Popen[bytes], show: Callable[[str], None]) -> None:
-        self.folder, self.process, self._show, self._shown = folder, process, show, 0
+        """`show` gets each line of its output."""
+        self.folder = folder
+        self.process = process
+        self._show = show
+        self._lines_shown = 0
 
-    def wait(self, condition: Callable[[], object] = bool) -> bool:
+    def wait(self, condition: Callable[[], object] = lambda: False) -> bool:
         """Wait for a condition or the run's end, and return whether the run goes on. A run has its own deadlines."""
         return steps.run(self.wait_in_steps(condition))
 
-    def wait_in_steps(self, condition: Callable[[], object] = bool) -> Generator[None, None, bool]:
+    def wait_in_steps(self, condition: Callable[[], object] = lambda: False) -> Generator[None, None, bool]:
         """Wait as `wait` does, but yield instead of sleeping."""
         while self.process.poll() is None and not condition():
             self._show_new_lines()
@@ -124,8 +136,9 @@ class Command:
         return self.process.poll() is None
 
     def _show_new_lines(self) -> None:
-        for line in output(self.folder).split("\n")[self._shown : -1]:
-            self._shown += 1
+        complete_lines = output(self.folder).split("\n")[:-1]
+        for line in complete_lines[self._lines_shown :]:
+            self._lines_shown += 1
             self._show(line)
 
 
@@ -148,8 +161,11 @@ def started(
     with nullcontext(held) if held else turn(shared) as lock:
         folder = shared / f"command-{len(folders(shared)):05d}"
         folder.mkdir()
-        variables = {"CHAOSBLINK_PYTEST": str(os.getpid())} | ({"CHAOSBLINK_BLOCK": str(folder)} if block else {})
-        variables |= {"CHAOSBLINK_MAILBOX": str(folder)} if watched else {}
+        variables = {"CHAOSBLINK_PYTEST": str(os.getpid())}  # the run stops if this process dies
+        if block:
+            variables["CHAOSBLINK_BLOCK"] = str(folder)
+        if watched:
+            variables["CHAOSBLINK_MAILBOX"] = str(folder)
         with (folder / OUTPUT).open("wb") as log:
             process = subprocess.Popen(
                 [*engine_command(), "run", f"--result={folder / _RESULT}", *arguments],

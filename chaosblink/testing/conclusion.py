@@ -1,7 +1,7 @@
 """Ends a pytest session: has the engine join its runs and its tests' results, and decides the exit code.
 
-Each use of the fixture has left a run's folder. The runs on one kind of platform become one report. `shared` is the
-session's temporary folder (see `command`).
+Each use of the fixture `chaos` has started the *engine*, which is the program `chaosblink`, and has left a run's
+folder. The runs on one kind of platform become one report. `shared` is the session's temporary folder (see `command`).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NOT_CHOSEN = "is not part of this run"
 
 def report_folder(shared: Path, run: Path, platform: str = "") -> Path:
     """Return the session's run folder for a kind of platform; it is named after the first run that asks."""
-    link = shared / f"run{platform}"
+    link = shared / f"run{platform}"  # through this link, all xdist workers agree on the name
     if not link.is_symlink():
         link.symlink_to(run.with_name(f"{run.name}-pytest"))
     return link.readlink()
@@ -40,38 +40,49 @@ def conclude(
 
     `fail` gets the name and the message of each failure that is not a test's, such as a broken promise.
     """
-    runs: dict[Path, list[Path]] = {}
-    with command.turn(shared):
+    runs_by_report: dict[Path, list[Path]] = {}
+    with command.turn(shared):  # waits for a run that is still cleaning up
         commands = command.folders(shared)
         results = [result for each in commands if (result := command.result_of(each))]
-        refused = (shared / command.REFUSED).exists()
+        was_refused = (shared / command.REFUSED).exists()
         for result in results:
             run = Path(result["folder"])
-            runs.setdefault(report_folder(shared, run, result["platform_id"]), []).append(run)
+            runs_by_report.setdefault(report_folder(shared, run, result["platform_id"]), []).append(run)
         shutil.rmtree(shared)
+
+    # The report must not pass if the session went wrong in a way that no test shows, so we add a test for each gap.
     gaps = []
     if code and not any(report.failed for report in reports):
         gaps.append(f"pytest ended with exit code {int(code)}")
     if len(results) < len(commands) and not code:
         gaps.append("a run ended without a recording")
-    unknown = [{"name": "pytest", "result": "unknown", "message": why, "failed": False} for why in gaps]
-    answers = [_combine(own, [*_tests(reports, folder), *unknown], folder) for folder, own in runs.items()]
+    gap_tests = [{"name": "pytest", "result": "unknown", "message": why, "failed": False} for why in gaps]
+
+    answers = [
+        _combine(runs, [*_tests(reports, folder), *gap_tests], folder) for folder, runs in runs_by_report.items()
+    ]
     for answer in answers:
         for name, message in answer["failures"].items():
             fail(name, message)
-    worst = max((answer["exit_code"] for answer in answers), default=0)
-    return BAD_INPUT if refused else code or worst, "\n\n".join(answer["text"] for answer in answers)
+    engine_code = max((answer["exit_code"] for answer in answers), default=0)
+    text = "\n\n".join(answer["text"] for answer in answers)
+    if was_refused:
+        return BAD_INPUT, text
+    return code or engine_code, text
 
 
 def record(folder: Path, reports: list[pytest.TestReport]) -> None:
-    """Store the tests' results in the folder of the `chaosblink run` whose process this is."""
+    """Store the tests' results in a run's folder. This is for a session that `chaosblink run` has started itself."""
     from chaosblink.runs import pytest_session
 
     pytest_session.record(folder, list(_tests(reports)))
 
 
 def _combine(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
-    """Return the engine's answer. The tests travel through a pipe, because their messages may hold secrets."""
+    """Have the engine write one report into `folder`, and return its answer: `exit_code`, `text` and `failures`.
+
+    The tests travel through a pipe, because their messages may hold secrets.
+    """
     words = [*command.engine_command(), "combine", "--session", f"--into={folder}", *map(str, runs)]
     done = subprocess.run(words, input=json.dumps(tests).encode(), capture_output=True, env=command.environment())
     if done.returncode == 0:
@@ -85,19 +96,24 @@ def _tests(reports: list[pytest.TestReport], folder: Path | None = None) -> Iter
     """Yield the results for a folder: all but those of tests that used only other platforms."""
     attempts: Counter[str] = Counter()
     for report in reports:
-        name, word, message = report.nodeid, _word(report), _message(report)
+        name = report.nodeid
+        verdict = _verdict(report)
+        message = _message(report)
         if str(report.outcome) == "rerun":  # pytest-rerunfailures lets the last attempt decide
             attempts[name] += 1
-            name, word = f"{name} (attempt {attempts[name]})", "not run"
+            name = f"{name} (attempt {attempts[name]})"
+            verdict = "not run"
             message = f"failed, and was run again: {message}"
         elif report.skipped and hasattr(report, "wasxfail"):
             reason = report.wasxfail.removeprefix("reason: ") or "no reason was given"
-            message = f"expected to fail: {reason}" + ("" if "XFailed" in message else f" ({message})")
-        used = getattr(report, "chaos_folders", ())
-        if word and not message.endswith(NOT_CHOSEN) and not (folder and used and str(folder) not in used):
+            error = "" if "XFailed" in message else f" ({message})"  # `pytest.xfail()` would only repeat the reason
+            message = f"expected to fail: {reason}{error}"
+        its_folders = getattr(report, "chaos_folders", ())
+        used_only_other_platforms = folder and its_folders and str(folder) not in its_folders
+        if verdict and not message.endswith(NOT_CHOSEN) and not used_only_other_platforms:
             yield {
                 "name": name,
-                "result": word,
+                "result": verdict,
                 "message": message,
                 "failed": report.failed,
                 "experiment": getattr(report, "chaos_experiment", ""),
@@ -105,8 +121,11 @@ def _tests(reports: list[pytest.TestReport], folder: Path | None = None) -> Iter
             }
 
 
-def _word(report: pytest.TestReport) -> str | None:
-    """Return the verdict on a phase of a test. A fixture's error does not break the platform."""
+def _verdict(report: pytest.TestReport) -> str | None:
+    """Return the verdict on one phase of a test; None for a setup or teardown that passed.
+
+    A fixture's error says nothing about the platform, so it is `unknown`.
+    """
     if report.failed:
         return "fail" if report.when == "call" else "unknown"
     if report.skipped:
@@ -115,7 +134,8 @@ def _word(report: pytest.TestReport) -> str | None:
 
 
 def _message(report: pytest.TestReport) -> str:
-    if isinstance(report.longrepr, tuple):
+    """Return why a test was skipped or has failed, without colours and without a traceback."""
+    if isinstance(report.longrepr, tuple):  # a skip: file, line and reason
         return report.longrepr[2].removeprefix("Skipped: ")
     crash = getattr(report.longrepr, "reprcrash", None)
     text = re.sub(r"\x1b\[[\d;]*m", "", str(crash.message if crash else report.longrepr or ""))

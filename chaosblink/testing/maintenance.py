@@ -20,11 +20,13 @@ class Maintenance:
 
     def __init__(self, mailbox: Path, results: list[Result]) -> None:
         """`results` gets the round's result once the block has ended."""
-        self._mailbox, self._results = mailbox, results
+        self._mailbox = mailbox
+        self._results = results
 
     def note(self, text: str) -> None:
         """Put a line on the report's timeline, such as the name of the next step."""
-        send(self._mailbox, line=str(text).encode(errors="replace").decode())
+        valid_text = str(text).encode(errors="replace").decode()  # without lone surrogates
+        send(self._mailbox, line=valid_text)
 
     @property
     def result(self) -> Result:

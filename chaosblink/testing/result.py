@@ -1,4 +1,8 @@
-"""What an experiment measured, for a test's assertions: a view of the JSON result of `chaosblink run`."""
+"""What an experiment measured, for a test's assertions: a view of the JSON result of `chaosblink run`.
+
+A *round* is one injection of the fault. A *promise* is a limit that the run checks, such as the longest outage, and its
+verdict is pass, fail, unknown, not run, or *not timed*: the machine was too slow or too busy to judge a time.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,10 @@ class Result:
     def __init__(
         self, folder: Path, report: Path, verdicts: list[Any] | None = None, *, content: dict[str, Any] | None = None
     ) -> None:
-        """Without the JSON's `content`, the engine reads the folder; `verdicts` select an experiment of a live run."""
+        """`content` is the JSON result of the run in `folder`.
+
+        A test that `chaosblink run` has started itself passes one experiment's `verdicts` instead, and we compute it.
+        """
         if content is None:
             from chaosblink.publish.result import result
 
@@ -57,7 +64,7 @@ class Result:
         self._content = content
         self.experiments: list[str] = content["experiments"]
         self._fails_untimed = content["strict"] and verdicts is None
-        """Inside `chaosblink run`, such a test skips, and the run's outcome counts it as not timed."""
+        """Whether a figure that is not timed fails the test. Inside `chaosblink run`, the run decides that itself."""
         self.report = report
         """The session's page, which is written when the session ends."""
 
@@ -65,7 +72,8 @@ class Result:
     def verdicts(self) -> dict[str, Verdict]:
         """The verdict on each promise, by its id."""
         rows = self._content["verdicts"]
-        return {promise: Verdict(*(row[each.name] for each in fields(Verdict))) for promise, row in rows.items()}
+        names = [each.name for each in fields(Verdict)]
+        return {promise: Verdict(**{name: row[name] for name in names}) for promise, row in rows.items()}
 
     def keeps(self, promise: str) -> None:
         """Fail the test unless a promise was kept in every round."""
@@ -107,7 +115,8 @@ class Result:
     @property
     def leaders(self) -> Leaders:
         """The leaders of the first round, which is the one in which a `during` block ran."""
-        return Leaders(*map(self._figure("leaders").get, Leaders._fields))
+        leaders = self._figure("leaders")
+        return Leaders(before=leaders.get("before"), after=leaders.get("after"))
 
     def __repr__(self) -> str:
         return f"<Result of {', '.join(self.experiments)}>"
@@ -137,7 +146,7 @@ class Result:
     def _row(self, promise: str) -> dict[str, Any]:
         rows = self._content["verdicts"]
         if promise not in rows:
-            alike = get_close_matches(promise, rows, 1, 0.8)
+            alike = get_close_matches(promise, rows, n=1, cutoff=0.8)
             hint = f", did you mean {alike[0]}?" if alike else f"; there are {', '.join(rows)}"
             raise AssertionError(f"no verdict on the promise {promise}{hint}")
         return rows[promise]

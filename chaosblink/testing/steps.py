@@ -1,6 +1,7 @@
 """Runs the same code for plain and for async tests: a generator that yields None whenever it has to wait.
 
-It needs no thread, so Ctrl-C, a timeout or a cancelled task closes the generator, which then undoes its fault.
+The fixture `chaos` waits this way for the run that injects its fault. That needs no thread, so Ctrl-C, a timeout or a
+cancelled task closes the generator, whose clean-up then undoes the fault.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ Async = TypeVar("Async")
 
 
 def run(steps: Steps, sent: object = None) -> Any:
-    """Advance a generator until it yields or returns a value, and return that."""
+    """Resume a generator with `sent`, sleep whenever it yields None, and return the value that it yields or returns."""
     try:
         value = steps.send(sent)
         while value is None:
@@ -54,7 +55,8 @@ async def run_async(steps: Steps, sent: object = None) -> Any:
 class Block(ContextDecorator, Generic[Plain, Async]):
     """A context manager for `with` and `async with`.
 
-    `begin(is_async)` makes its generator. That yields the block's value, and receives the block's exception or None.
+    `begin(is_async)` makes its generator. That yields the value for `as`. After the block, it receives the block's
+    exception or None, and runs to its end. The type of that value is `Plain` for `with`, and `Async` for `async with`.
     """
 
     def __init__(self, begin: Callable[[bool], Steps]) -> None:
