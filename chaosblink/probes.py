@@ -99,7 +99,8 @@ def wait_for_redundancy(component: str, within: float) -> str:
         began = time.monotonic()
         if began < next_check_at:
             return False
-        answers.append(_redundant(servers, before=answers[-1] if answers else None))
+        previous = answers[-1] if answers else None
+        answers.append(_redundant(servers, previous))
         took_s = time.monotonic() - began
         rest_s = min(RESTS_FOR * took_s, LONGEST_REST_S)
         next_check_at = began + took_s + rest_s

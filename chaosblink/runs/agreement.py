@@ -1,7 +1,10 @@
 """Compares a platform file with what its servers report, before any fault: a wrong file would give wrong verdicts.
 
-`preflight` calls each function for one `kind` of server, which is an entry of the file, and prints the lines that it
-returns. The `service` of an entry is the address through which clients reach the current leader.
+A platform file lists the user's servers in entries, one for each `kind` of server (such as a database or its pooler);
+`target.parts` holds them. An entry's `service` is the address through which clients reach the current leader. A
+managed service shows us only that address, so most checks skip it.
+
+`preflight` calls each function for one entry, and prints the lines that it returns.
 """
 
 from __future__ import annotations
@@ -24,33 +27,39 @@ from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.waiting import Timeout, until
 
 MISTAKES = "certificate|wrong version number|HTTPS server|not understood|no new writes|\\b([2-9]|\\d\\d) servers lead"
-"""Matches troubles that waiting does not cure. Troubles for which a product names a remedy are treated the same."""
-OF_A_START = r"Connection refused|Connect call failed|(?<![\w-])sealed(?![\w-])"
-"""Matches troubles that are permanent too, except in a cluster, where the pods may still be starting."""
+"""Matches troubles that waiting does not cure, such as wrong TLS settings or `2 servers lead`."""
+NOT_STARTED = r"Connection refused|Connect call failed|(?<![\w-])sealed(?![\w-])"
+"""Matches a server that is down or sealed. That is permanent too, except in a cluster, where a pod may be starting."""
 CONFIRMED_S = 2.0
 """The seconds after which we stop waiting if a trouble is permanent."""
+_IP_ADDRESS = r"[\d.]*|.*:.*"
+"""Matches an IPv4 or IPv6 address, or an empty name."""
 
 
 def troubles(target: FileTarget, kind: str, within: float) -> list[str]:
-    """Return what keeps the servers from being redundant. Wait only for troubles that may pass by themselves."""
-    servers, began = components.of(target, kind), time.monotonic()
-    lasting = "|".join([MISTAKES, *servers.advice().remedies, *(() if in_cluster(target) else (OF_A_START,))])
-    current: list[str] | None = None
+    """Return what keeps the servers from being redundant. Wait `within` seconds for troubles that may pass."""
+    servers = components.of(target, kind)
+    began = time.monotonic()
+    troubles_with_a_remedy = servers.advice().remedies  # the user must act, so they are permanent
+    permanent_pattern = "|".join([MISTAKES, *troubles_with_a_remedy, *([] if in_cluster(target) else [NOT_STARTED])])
+    current: list[str] = []
+
+    def is_permanent(trouble: str) -> bool:
+        if in_cluster(target) and re.search(NOT_STARTED, trouble):
+            return False
+        return bool(re.search(permanent_pattern, trouble, re.IGNORECASE))
 
     def decided() -> bool:
         nonlocal current
         current = servers.troubles()
-        permanent = [
-            line
-            for line in current
-            if re.search(lasting, line, re.IGNORECASE) and not (in_cluster(target) and re.search(OF_A_START, line))
-        ]
-        return not current or (bool(permanent) and time.monotonic() - began >= CONFIRMED_S)
+        if not current:
+            return True
+        return any(map(is_permanent, current)) and time.monotonic() - began >= CONFIRMED_S
 
     with suppress(Timeout):
         until(decided, within, f"{kind} is steady", every=1.0)
-        return current or []
-    return servers.troubles()  # one slow answer decides nothing
+        return current
+    return servers.troubles()  # one slow answer may have used up the whole wait, so ask once more
 
 
 def unsupported(target: FileTarget, kind: str) -> list[str]:
@@ -66,45 +75,58 @@ def of_addresses(target: FileTarget, kind: str) -> Iterator[str]:
     """Yield a line for servers that the file does not tell apart, and for a service that dies with one server."""
     if not isinstance(target, HostsTarget) or target.parts.managed:
         return
-    instances, part = target.instances(kind), target.parts[kind]
-    by_address = defaultdict(list)
-    for each in (one for one in instances if one.address and one.port):
-        by_address[authority(each.address, each.port)].append(each.name)
-    for address, (first, *others) in by_address.items():
-        if others:
-            remedy = (
-                f"give each its own, as in `port: {{{first}: PORT, ...}}` or `{part.place}: {{{first}: HOST:PORT}}`"
-            )
-            yield f"{kind}: {', '.join([first, *others])} have the same address and port, {address}; {remedy}"
-    if len(by_address) < 2 or not part.service:
+    instances = target.instances(kind)
+    entry = target.parts[kind]
+    names_by_address = defaultdict(list)
+    for instance in instances:
+        if instance.address and instance.port:
+            names_by_address[authority(instance.address, instance.port)].append(instance.name)
+    for address, names in names_by_address.items():
+        if len(names) > 1:
+            examples = f"`port: {{{names[0]}: PORT, ...}}` or `{entry.place}: {{{names[0]}: HOST:PORT}}`"
+            remedy = f"give each its own, as in {examples}"
+            yield f"{kind}: {', '.join(names)} have the same address and port, {address}; {remedy}"
+
+    if len(names_by_address) < 2 or not entry.service:
         return
-    owners = [{one.name for one in instances if _dies_with(target, one, *entrance)} for entrance in part.entrances]
-    for owner in sorted(set.intersection(*owners)):
-        every = ", ".join(f'"{address}"' for address in by_address)
+    # A service may have several addresses (`entrances`). It dies with a server only if all of them do.
+    owners_of_each_address = [
+        {instance.name for instance in instances if _dies_with(target, instance, host, port)}
+        for host, port in entry.entrances
+    ]
+    for owner in sorted(set.intersection(*owners_of_each_address)):
         remedy = "name a proxy or an address that follows the leader"
-        remedy += f", or list every server: `service: [{every}]`" if part.entry.has_data else ""
+        if entry.entry.has_data:
+            all_addresses = ", ".join(f'"{address}"' for address in names_by_address)
+            remedy += f", or list every server: `service: [{all_addresses}]`"
         yield f"{kind}: the service is {owner}'s own address, so it would die with that server; {remedy}"
 
 
 def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) -> bool:
     """Return whether this address of the service dies with the server. Other addresses may move to the next leader."""
-    host, server = "127.0.0.1" if host == "localhost" else host, target.server(instance)
-    names = {instance.address, server.name.rpartition("@")[2]}
-    if not isinstance(server, Container):  # a machine's other IP addresses may float, but its names do not
-        names |= {name for name in instance.known_as.split(",") if not re.fullmatch(r"[\d.]*|.*:.*", name)}
-        return port == instance.port and host in names
+    if host == "localhost":
+        host = "127.0.0.1"
+    server = target.server(instance)
+    own_names = {instance.address, server.name.rpartition("@")[2]}  # the name may be `user@host`
+    if not isinstance(server, Container):
+        # A machine's other IP addresses may float to the next leader, but its host names do not.
+        own_names |= {name for name in instance.known_as.split(",") if not re.fullmatch(_IP_ADDRESS, name)}
+        return port == instance.port and host in own_names
+
     inspection = server.inspected()
-    inner = [int(name.partition("/")[0]) for name in inspection["NetworkSettings"].get("Ports") or {}]
-    outer = {published[1] for each in inner if (published := engine.published(inspection, each))}
-    is_same_host = host in names or {host, instance.address} <= {"127.0.0.1", "::1"}
-    return host in engine.of_networks(inspection, *engine.ADDRESSES) or (
-        is_same_host and port in {instance.port, *outer}
-    )
+    exposed = inspection["NetworkSettings"].get("Ports") or {}  # the keys look like `5432/tcp`
+    container_ports = [int(name.partition("/")[0]) for name in exposed]
+    host_ports = {published[1] for each in container_ports if (published := engine.published(inspection, each))}
+    if host in engine.of_networks(inspection, *engine.ADDRESSES):  # the container's own IP address
+        return True
+    both_are_loopback = {host, instance.address} <= {"127.0.0.1", "::1"}
+    return (host in own_names or both_are_loopback) and port in {instance.port, *host_ports}
 
 
 def of_members(target: FileTarget, kind: str, within: float) -> tuple[list[str], list[str]]:
     """Return problems and warnings, if the servers know other members or voters than the file names."""
-    servers, members = components.of(target, kind), Members()
+    servers = components.of(target, kind)
+    members = Members()
     if target.parts.managed:
         return [], []
 
@@ -114,18 +136,23 @@ def of_members(target: FileTarget, kind: str, within: float) -> tuple[list[str],
             members = servers.signs().members(servers)
         except Exception as error:  # client libraries raise their own types
             members = Members(unknown=one_line(error))
-        return not (members.problems and members.may_pass)
+        worth_retrying = members.problems and members.may_pass  # new servers need time to find each other
+        return not worth_retrying
 
     with suppress(Timeout):
         until(settled, within, f"{kind} knows its members", every=1.0)
     problems = [f"{kind}: {line}" for line in members.problems]
-    warnings = (
-        [f"{kind}: it is not known whether the file names every member: {members.unknown}"] if members.unknown else []
-    )
-    if members.may_pass and in_cluster(target):  # pods come and go
-        problems, warnings = [], warnings + problems
-    if len(members.unlisted) > target.parts[kind].written.get(UNLISTED, 0):
-        known = f"the servers know members that the file does not name: {', '.join(members.unlisted)}"
+    warnings = []
+    if members.unknown:
+        warnings.append(f"{kind}: it is not known whether the file names every member: {members.unknown}")
+    # In a cluster, pods come and go, so a difference in the members is only a warning.
+    if members.may_pass and in_cluster(target):
+        warnings += problems
+        problems = []
+    tolerated_unlisted = target.parts[kind].written.get(UNLISTED, 0)
+    if len(members.unlisted) > tolerated_unlisted:
+        difference = f"the servers know members that the file does not name: {', '.join(members.unlisted)}"
         remedy = f"add them, or write `{UNLISTED}: {len(members.unlisted)}` if they never take over"
-        (warnings if in_cluster(target) else problems).append(f"{kind}: {known}; {remedy}")
+        lines = warnings if in_cluster(target) else problems
+        lines.append(f"{kind}: {difference}; {remedy}")
     return problems, warnings

@@ -1,7 +1,8 @@
 """Measures a platform's capacity: the requests a second that it serves without a fault.
 
-`--load 50%` and `--find-load` need it. The logins and each of the user's HTTP paths are measured in steps, each of
-which keeps more requests open at once.
+`--load 50%` and `--find-load` need it. We measure the logins (with Locust) and each *path*, which is an HTTP request to
+the user's application that the platform file lists. Each is measured in steps, and each step keeps more requests open
+at once.
 """
 
 from __future__ import annotations
@@ -28,8 +29,12 @@ AT_ONCE = (2, 8, 32, 128)
 """The open requests of each step."""
 GROWTH = 1.15
 """Throughput has stopped growing if a step does not serve this multiple of the one before."""
-WARM_UP_S, STEP_S = 1.5, 5.0
-"""Seconds that a step of logins ignores at its start, and seconds for which each step is measured."""
+WARM_UP_S = 1.5
+"""Seconds that a step of logins ignores at its start."""
+STEP_S = 5.0
+"""Seconds for which each step is measured."""
+_USERS_PER_PROCESS = 8
+"""Locust gets one worker process for this many simulated users, as far as the machine allows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +48,7 @@ class Step:
 def measured(target: Target, progress: Callable[[str], None]) -> float:
     """Return the requests a second that the platform serves if the logins and each path get equally many.
 
-    Each is measured alone. They may share a bottleneck, so their times for one request are added.
+    Each is measured alone. They may share a bottleneck, so we add their times for one request: the harmonic mean.
     """
     capacities = []
     with trial.clients(target, progress) as spec:
@@ -53,45 +58,57 @@ def measured(target: Target, progress: Callable[[str], None]) -> float:
             raise PlatformError(rates.NOTHING_TO_LOAD)
         for name, step in steps.items():
             progress(f"measuring the capacity of {name}")
-            capacities.append(highest(step))
-            if not capacities[-1]:
+            per_second = highest(step)
+            if not per_second:
                 raise PlatformError(f"the capacity of {name} is unknown, because its requests fail without a fault")
+            capacities.append(per_second)
     return round(harmonic_mean(capacities), 1)
 
 
 def highest(step: Callable[[int], Step]) -> float:
     """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput."""
-    best, served = 0.0, 0
+    best = 0.0
+    last_good = 0
     for at_once in AT_ONCE:
-        if _overloaded(result := step(at_once)):
-            return _below_the_limit(step, best, served, at_once)
-        before, best, served = best, max(best, result.per_second), at_once
-        if best <= GROWTH * before:
+        result = step(at_once)
+        if _overloaded(result):
+            return _below_the_limit(step, best, good=last_good, bad=at_once)
+        best_before = best
+        best = max(best, result.per_second)
+        last_good = at_once
+        if best <= GROWTH * best_before:
             break
     return best
 
 
-def _below_the_limit(step: Callable[[int], Step], best: float, served: int, refused: int) -> float:
-    """Bisect between two numbers of open requests, because a limit on connections may be anywhere between them."""
-    while refused > max(served + 1, GROWTH * served):
-        middle = (served + refused) // 2
-        if _overloaded(result := step(middle)):
-            refused = middle
+def _below_the_limit(step: Callable[[int], Step], best: float, good: int, bad: int) -> float:
+    """Return the best throughput between `good` open requests, which were served, and `bad`, which were not.
+
+    A server's limit on connections may be anywhere between them, so we bisect until the two are close.
+    """
+    while bad > max(good + 1, GROWTH * good):
+        middle = (good + bad) // 2
+        result = step(middle)
+        if _overloaded(result):
+            bad = middle
         elif result.per_second <= best:
             break
         else:
-            best, served = result.per_second, middle
+            best = result.per_second
+            good = middle
     return best
 
 
 def _overloaded(step: Step) -> bool:
-    return step.failed > max(1, step.per_second * STEP_S / 100)
+    """Return whether over 1 % of a step's requests failed. A single failure never counts."""
+    succeeded = step.per_second * STEP_S
+    return step.failed > max(1, succeeded / 100)
 
 
 def _login_step(target: Target, folder: Path, at_once: int) -> Step:
     log = folder / f"users-{at_once}.jsonl"
     command, environment = locust.headless(target, log, at_once, think_s=0)
-    command += locust.in_processes(min(at_once // 8, locust.most_workers()))
+    command += locust.in_processes(min(at_once // _USERS_PER_PROCESS, locust.most_workers()))
     with ChildProcess("locust", command, folder / "locust.log", environment) as load:
         try:
             load_step.wait_for_first_request(load, log, STARTS_WITHIN, "Locust gets an answer")
@@ -105,18 +122,22 @@ def _login_step(target: Target, folder: Path, at_once: int) -> Step:
 def _path_step(spec: Spec, path: PathSpec, at_once: int) -> Step:
     async def step() -> Step:
         recorder = Recorder(Path(spec.folder), [path.path])
-        unbraked = PathSpec(path.path, 1, path.deadline_ms)
-        return await _ManyAtATime(unbraked, path_of(spec, path), recorder, "capacity").sample(at_once)
+        without_pauses = PathSpec(path.path, interval_ms=1, deadline_ms=path.deadline_ms)
+        return await _ManyAtATime(without_pauses, path_of(spec, path), recorder, "capacity").sample(at_once)
 
     return asyncio.run(step())
 
 
 class _ManyAtATime(Prober):
-    """Drives a path in a closed loop."""
+    """A client that starts a new request as soon as one ends. Its base class would send them at fixed intervals.
+
+    From that class, `_issue` starts a request, `_open` has the unfinished ones, and `_recorder` counts all outcomes.
+    """
 
     async def sample(self, at_once: int) -> Step:
         """Keep this many operations open for the time of a step."""
-        counts, began = self._recorder.counts[self._spec.path], time.monotonic()
+        counts = self._recorder.counts[self._spec.path]  # live counters: `due` were started, and `ok` succeeded
+        began = time.monotonic()
         try:
             await self._path.open()
             while time.monotonic() < began + STEP_S:

@@ -1,5 +1,8 @@
 """Chooses a run's load if the user sets none: as much as the machine's spare cores can easily carry.
 
+`run` calls it once, before the first fault. The load has two parts. Our probing clients send at fixed intervals, which
+`rates` lengthens on a busy machine. Locust simulates people who log in, and this module picks their requests a second.
+
 Cores are counted as those of a reference machine, so a machine that is twice as slow has half as many. Nothing here
 times the platform, because a slow release must not earn a lighter load.
 """
@@ -31,53 +34,94 @@ LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
 """Locust's requests a second without spare cores, and on a machine below `_CORES_FOR_THE_LOW_LOAD`."""
 _CORES_FOR_THE_LOW_LOAD = 0.5
 _CORES_FOR_A_BOOT = 4
-"""A lost node of kind boots again with all its pods, which fills fewer cores than these under the usual load."""
+"""On kind, a killed node boots again with all its pods. With fewer cores, that boot and the usual load do not fit."""
 _COSTLIEST_HASH_MS = 300.0
 """A costlier password hash leaves no room for the usual load."""
 
 
 def of(target: Target, loses_a_node: bool = False) -> Rates:
-    """Return the rates for a platform on this machine, except where its settings state them."""
-    spec = workload.clients(target, "rates", Path(), [])
+    """Return the rates for a platform on this machine, except where its settings state them.
+
+    `loses_a_node` says that one of the run's experiments breaks a whole Kubernetes node.
+    """
+    spec = workload.clients(target, run="rates", folder=Path(), paths=[])  # only read; no client is started
     hash_ms = logins_of(spec).hash_ms
     costs = {
-        trial.name(path): Cost(path.interval_ms, hash_ms if path.path == rates.LOGIN else None)
+        trial.name(path): Cost(usual_ms=path.interval_ms, cost_ms=hash_ms if path.path == rates.LOGIN else None)
         for path in trial.connecting(spec)
     }
-    if not (names.in_pod() or any(map(target.whereabouts, target.instances()))):
-        return rates.chosen(costs, None, target.settings)
+    if not _may_share_cores_with_servers(target):
+        return rates.chosen(costs, spare_cores=None, settings=target.settings)
 
-    slow, platform_cores = slowness(target), extras.of(target).cores_under_load()
+    machine_slowness = slowness(target)
+    platform_cores = extras.of(target).cores_under_load()  # 0 if the platform states no need for arriving people
     node_cores = psutil.cpu_count() or 1
-    cores = (node_cores if names.in_pod() else allowed_cores()) / slow  # a pod's CPU limit is not that of the servers
-    spare = cores - (platform_cores + LOGINS_PER_SECOND * hash_ms / 1000 if platform_cores else 0)
-    if names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
-        spare = min(spare - KUBERNETES_CORES, allowed_cores() / slow, rates.ROUND_CORES)
-    chosen = rates.chosen(costs, round(max(0.0, spare), 2), target.settings)
-    if not platform_cores or chosen.given.keys() & {"users", "logins"}:
+    real_cores = node_cores if names.in_pod() else allowed_cores()  # our pod's CPU limit does not bind the servers
+    cores = real_cores / machine_slowness
+
+    spare_cores = cores - _cores_for_usual_load(platform_cores, hash_ms)
+    if names.in_pod():
+        # On kind, the servers share this node with Kubernetes itself. In other clusters their nodes may be busier than
+        # ours, so we never count on more than one round needs.
+        our_pods_limit = allowed_cores() / machine_slowness
+        spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rates.ROUND_CORES)
+    chosen = rates.chosen(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
+
+    settings_fix_logins = "users" in chosen.given or "logins" in chosen.given
+    if not platform_cores or settings_fix_logins:
         return chosen
-    boots_here = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
-    return _with_arrivals(chosen, cores, hash_ms, boots_here)
+    boot_takes_our_cores = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
+    return _with_arrivals(chosen, cores, hash_ms, boot_takes_our_cores)
 
 
-def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boots_here: bool) -> Rates:
-    """Let Locust's people arrive at a fixed rate, unless even the low load would need too many password hashes."""
-    if hash_ms * LOW_LOAD / rates.USUAL_LOAD > _COSTLIEST_HASH_MS:
+def _may_share_cores_with_servers(target: Target) -> bool:
+    """Return whether this machine's CPU says anything about the servers: we are in their cluster, or one runs here."""
+    if names.in_pod():
+        return True
+    local_processes = map(target.whereabouts, target.instances())
+    return any(local_processes)
+
+
+def _cores_for_usual_load(platform_cores: float, hash_ms: float) -> float:
+    """Return the cores that the platform needs under the usual load, including its password hashes."""
+    if not platform_cores:
+        return 0
+    hashing_cores = LOGINS_PER_SECOND * hash_ms / 1000
+    return platform_cores + hashing_cores
+
+
+def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_cores: bool) -> Rates:
+    """Return the rates with Locust's people arriving at a fixed rate, if the machine can compute their hashes."""
+    # The work of hashing grows with the load, so the low load tolerates a proportionally costlier hash.
+    too_costly_even_for_low_load = hash_ms * LOW_LOAD / rates.USUAL_LOAD > _COSTLIEST_HASH_MS
+    if too_costly_even_for_low_load:
         return chosen
-    fitting = next((load for needed, load in LOADS.items() if (chosen.spare_cores or 0) >= needed), LOW_LOAD)
+
+    def at(load: float, why_lower: str = "") -> Rates:
+        return replace(chosen, people=load, lowered_because=why_lower if load < rates.USUAL_LOAD else "")
+
     if hash_ms > _COSTLIEST_HASH_MS:
-        load, why = LOW_LOAD, "the password hash is costly"
-    elif boots_here:
-        load, why = LOW_LOAD, "a lost node boots again on the same cores"
-    elif "pace" in chosen.given:
-        load, why = rates.USUAL_LOAD, ""
-    else:
-        load, why = LOWEST_LOAD if cores < _CORES_FOR_THE_LOW_LOAD else fitting, rates.NO_CPU
-    return replace(chosen, people=load, lowered_because=why if load < rates.USUAL_LOAD else "")
+        return at(LOW_LOAD, "the password hash is costly")
+    if boot_takes_our_cores:
+        return at(LOW_LOAD, "a lost node boots again on the same cores")
+    if "pace" in chosen.given:  # the settings overrule our estimate of the spare cores
+        return at(rates.USUAL_LOAD)
+    if cores < _CORES_FOR_THE_LOW_LOAD:
+        return at(LOWEST_LOAD, rates.NO_CPU)
+    return at(_highest_load_for(chosen.spare_cores or 0), rates.NO_CPU)
+
+
+def _highest_load_for(spare_cores: float) -> float:
+    for needed_cores, load in LOADS.items():
+        if spare_cores >= needed_cores:
+            return load
+    return LOW_LOAD
 
 
 def slowness(target: Target) -> float:
     """Return the machine's slowness, at least 1. Other programs add to it, but the platform's own processes do not."""
+    # The observer's samplers measure the CPU use of the platform's processes, which `machine.slowness` leaves out.
     spec = specs.observer(target, Path(), [])
-    samplers = [kind(spec) for kind in plugins.every("samplers").values()] if spec.processes else []
-    return max(1.0, machine.slowness(lambda: [event for each in samplers for event in each.sample()]))
+    sampler_classes = plugins.every("samplers").values() if spec.processes else []
+    samplers = [sampler_class(spec) for sampler_class in sampler_classes]
+    return max(1.0, machine.slowness(lambda: [event for sampler in samplers for event in sampler.sample()]))

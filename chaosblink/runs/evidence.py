@@ -1,6 +1,7 @@
 """Records what helps a person to find the cause of a broken promise, and removes secrets from a run's files.
 
-That evidence is the state of every server, the lost writes, and the main events with the time of day, as in a log.
+That evidence is the state of every server, the lost writes, and the main events with the time of day, as in a log. It
+goes into the folder of a round, which is one injection of a fault. No verdict depends on it, so errors are ignored.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ class _ComponentState(NamedTuple):
 
 
 def _of_component(target: Target, name: str) -> _ComponentState:
+    """Ask the servers of one component, such as a database. Keep whatever was learned before an error."""
     state = _ComponentState({instance.name: "could not be asked" for instance in target.instances(name)}, [])
     with suppress(Exception):  # client libraries raise their own types
         servers = components.of(target, name)
@@ -55,10 +57,12 @@ def _of_component(target: Target, name: str) -> _ComponentState:
 
 
 def _state(target: Target, instance: Instance, answer: Answer) -> str:
+    """Return a server's state in words. A silent server is `down` only if we can see that its process is gone."""
     if answer.role:
         return answer.role if answer.attached else f"{answer.role} without a leader"
     with suppress(Exception):  # its machine may be cut off
-        if not target.lifetime(instance):
+        is_running = bool(target.lifetime(instance))
+        if not is_running:
             return "down"
     return "no answer"
 
@@ -66,13 +70,13 @@ def _state(target: Target, instance: Instance, answer: Answer) -> str:
 def write_lost(folder: Path, written: Iterable[Operation], lost: dict[str, list[str]], clock: WallClock) -> None:
     """Write the ids that each server lacks, and a table that says when and how each one was acknowledged."""
     (folder / LOST_IDS).write_text(json.dumps(lost, indent=1))
-    lacks = {server: set(ids) for server, ids in lost.items()}
+    lost_ids = {server: set(ids) for server, ids in lost.items()}
     with (folder / LOST_WRITES).open("w", encoding="utf-8", newline="") as file:
         table = csv.writer(file)
         table.writerow(["acknowledged", "id", "path", "acknowledged by", "missing on"])
         for op in sorted(written, key=lambda op: op.end):
-            if servers := [server for server, ids in lacks.items() if op.id in ids]:
-                table.writerow([clock.exactly(op.end), op.id, op.path, op.server, " ".join(servers)])
+            if missing_on := [server for server, ids in lost_ids.items() if op.id in ids]:
+                table.writerow([clock.exactly(op.end), op.id, op.path, op.server, " ".join(missing_on)])
 
 
 def write_events(folders: Collection[Path]) -> None:
@@ -95,7 +99,7 @@ def remove_secrets(files: Iterable[Path]) -> None:
 
 
 def seal(folders: Collection[Path]) -> None:
-    """Remove the secrets from these rounds' files, and then note where each recording ends."""
+    """Remove the secrets from these rounds' files. Then note where each file ends, so that a truncation will show."""
     for folder in folders:
         remove_secrets(folder.rglob("*"))
         with suppress(OSError, ValueError):  # the round may not have been recorded

@@ -24,7 +24,7 @@ SATURATED = 0.75
 
 
 class FalseStart(PlatformError):
-    """A round ended before its fault, through our own trouble or on a saturated machine.
+    """A round ended before its fault, because the machine was saturated, our disk was full or our recorder died.
 
     `slowness` is how many times as long as usual work took meanwhile; 0 unless the machine was slow too.
     """
@@ -36,26 +36,38 @@ class FalseStart(PlatformError):
 
 @contextmanager
 def noticed(go: Path) -> Iterator[None]:
-    """Turn an error before the fault into FalseStart if the machine was saturated. The file `go` releases it."""
-    began, waited_before = time.monotonic_ns(), waited_us()
+    """Turn an error in the block into FalseStart if it came before the fault, and the machine was saturated.
+
+    `go` is the file in the round's folder that the run creates to release the fault.
+    """
+    began = time.monotonic_ns()
+    waited_before_us = waited_us()  # the kernel's total of the time that tasks waited for a CPU; None if it has none
     try:
         yield
     except (Timeout, PlatformError) as error:
-        ended, waited_after = time.monotonic_ns(), waited_us()
-        if go.exists() or waited_before is None or waited_after is None:
+        ended = time.monotonic_ns()
+        waited_after_us = waited_us()
+        if go.exists() or waited_before_us is None or waited_after_us is None:
             raise
-        share = min(1.0, 1000 * (waited_after - waited_before) / (ended - began))
+        waited_ns = 1000 * (waited_after_us - waited_before_us)
+        share = min(1.0, waited_ns / (ended - began))
         if share <= SATURATED:
             raise
-        timelines = go.parents[1].glob(f"streams-*/{TIMELINE}")
-        machine = Slowness(event for file in timelines for event in read_events(file) if event.at > began)
-        slowness = machine.between(began, ended) if machine.is_slow(began, ended) else 0.0
+        slowness = _slowness(experiment_folder=go.parents[1], began=began, ended=ended)
         raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time", slowness) from None
+
+
+def _slowness(experiment_folder: Path, began: int, ended: int) -> float:
+    """Return how slow the machine was between two times (ns), by the samples in the timelines; 0 if it was not slow."""
+    timelines = experiment_folder.glob(f"streams-*/{TIMELINE}")
+    machine = Slowness(event for file in timelines for event in read_events(file) if event.at > began)
+    return machine.between(began, ended) if machine.is_slow(began, ended) else 0.0
 
 
 def set_aside(run: Path, planned: PlannedRound, error: FalseStart) -> PlannedRound:
     """Rename the round's folder so that it is not judged, and return the round for its next start."""
-    again, folder = replace(planned, false_starts=(*planned.false_starts, str(error))), run / planned.folder
+    again = replace(planned, false_starts=(*planned.false_starts, str(error)))
+    folder = run / planned.folder
     if folder.exists():
         folder.rename(folder.with_name(f"false-start-{planned.round:02d}-{len(again.false_starts)}"))
     return again

@@ -19,8 +19,14 @@ from chaosblink.waiting import until
 
 PYTEST = "CHAOSBLINK_PYTEST"
 """Variable of the run: the pid of the pytest that started it."""
-ROUND, UNSERVED, RELEASED = "round", "unserved.json", "released"
-"""Files in `BLOCK`: the run names its round, then the clients without service, and the test ends its block."""
+
+# The variable BLOCK names the shared folder. These files appear in it, in this order:
+ROUND = "round"
+"""The run writes the folder of the round that will inject the fault."""
+UNSERVED = "unserved.json"
+"""The run has finished waiting for our clients to be served under the fault, and lists those that still are not."""
+RELEASED = "released"
+"""The test has left its block, so the run may undo the fault."""
 
 
 def end_with_it() -> None:
@@ -42,12 +48,16 @@ def announce(round_folder: Path) -> None:
 
 
 def keeps_fault(unserved: list[str]) -> bool:
-    """Return whether a block still needs the fault, and tell it that the wait for the clients is over."""
-    if (block := _open_block()) and not (block / UNSERVED).exists():
+    """Return whether a test's block still needs the fault. The first call tells it which clients are `unserved`."""
+    block = _open_block()
+    if block is None:
+        return False
+    if not (block / UNSERVED).exists():
         text_files.write_text(block / UNSERVED, json.dumps(unserved))
-    return block is not None
+    return True
 
 
 def _open_block() -> Path | None:
+    """Return the shared folder while a test is inside its block; otherwise None."""
     folder = os.environ.get(BLOCK)
     return Path(folder) if folder and not Path(folder, RELEASED).exists() else None

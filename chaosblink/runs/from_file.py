@@ -1,8 +1,11 @@
 """Carries out the commands `run`, `check` and `rollback` for a platform file, which describes the user's own servers.
 
-`parts` are the file's entries, by kind of server. Servers outside a cluster are tested from this machine. For a
-cluster, `from_job` starts the same command in a pod, which then comes here again. That module is imported on demand,
-because a cluster's client takes half a second of CPU.
+`parts` are the file's entries, by kind of server, and `name` is the platform's name. A `target` gives access to the
+servers, and a command *holds* it to keep other runs off them. A maintenance is the experiment of `chaosblink watch`,
+which injects no fault. Scratch data is what our clients write to the stores.
+
+Servers outside a cluster are tested from this machine. For a cluster, `from_job` starts the same command in a pod,
+which then comes here again. That module is imported on demand, because a cluster's client takes half a second of CPU.
 """
 
 from __future__ import annotations
@@ -52,19 +55,25 @@ AROUND_FAULT_S = 60
 def table(file: Path, everything: bool = True) -> str:
     """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
 
-    Without `everything`, one line stands for all that cannot be run. With it, one stands for absent components.
+    This is `run --list`. Without `everything`, one line counts all that cannot be run. With it, each gets its reason,
+    and one line counts only the experiments for components that the file lacks.
     """
     parts = platform_file.read(file)
     target = None if parts.in_cluster else HostsTarget.of(file, usable(parts))
-    offered = resolver.offered(parts, target, lambda _: None)
-    rows = {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible}
+    offered = resolver.offered(parts, target, complain=lambda _: None)
     refused = offered.refusals
-    absent = {each.name: each.component for each in offered.experiments if each.component not in (*parts, SERVERS)}
-    rows |= {name: why for name, why in refused.items() if everything and name not in absent}
-    lines = [f"{name:{max(map(len, rows))}}  {text}" for name, text in rows.items()]
+    described_components = (*parts, SERVERS)
+    absent_component = {
+        each.name: each.component for each in offered.experiments if each.component not in described_components
+    }
+    rows = {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible}
+    if everything:
+        rows |= {name: why for name, why in refused.items() if name not in absent_component}
+    width = max(map(len, rows), default=0)
+    lines = [f"{name:{width}}  {text}" for name, text in rows.items()]
     if refused and not everything:
         lines.append(f"{len(refused)} more cannot be run with this file; add --all to see why")
-    elif left_out := [absent[name] for name in refused if name in absent]:
+    elif left_out := [absent_component[name] for name in refused if name in absent_component]:
         kinds = ", ".join(sorted(set(filter(None, left_out))))
         lines.append(f"{len(left_out)} more are for components that the platform file lacks: {kinds}")
     return "\n".join(lines)
@@ -84,7 +93,8 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
 
     With `yes`, servers outside a cluster are listed and broken without a question.
     """
-    parts, options = platform_file.read(file), options.settled()
+    parts = platform_file.read(file)
+    options = options.settled()  # draws the seed
     check_options(options, earlier)
     resolved = resolver.choose(options, parts, progress)
     refuse_if_nothing_runs(file, parts, resolved, "run")
@@ -112,7 +122,8 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
     With `yes`, requests that write to the user's application are listed and sent without a question.
     """
     parts = platform_file.read(file)
-    if len(usable(parts)) < len(parts):
+    has_incomplete_entries = len(usable(parts)) < len(parts)  # such as a pooler without its database
+    if has_incomplete_entries:
         refuse_if_nothing_runs(file, parts, resolver.choose(Options(), parts), "tried")
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
@@ -120,12 +131,14 @@ def check(name: str, file: Path, progress: Progress, yes: bool = False) -> int:
         return from_job.check(name, file, parts, progress, yes)
     if not parts.in_cluster:
         consent.to_requests(parts, state_of(file), yes)
-    with nullcontext(_target_in_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
-        default = resolver.choose(Options(), target.parts).possible
+    in_use = nullcontext(_target_in_pod(name)) if parts.in_cluster else _in_use(file, parts, progress)
+    with in_use as target:
+        default_experiments = resolver.choose(Options(), target.parts).possible
         with scratch.renewed(target), target.hold(), passwords.tried_once():
-            preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
-            for broken in (each for each in apply_rules(target) if each.status == FAIL):
-                progress(f"warning: {broken.line()}")
+            preflight.tried(target, progress, _length_s(default_experiments, target.parts, rounds=1))
+            for rule in apply_rules(target):
+                if rule.status == FAIL:
+                    progress(f"warning: {rule.line()}")
         if not parts.in_cluster:
             for why in HostsDriver(target).warnings():
                 progress(f"warning: {why}")
@@ -146,26 +159,33 @@ def rollback(name: str, file: Path) -> int:
         with passwords.tried_once():
             left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
         remaining = ledger.read(target.state)
-    gone = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in remaining)
-    if gone or not notes:
-        click.echo("\n".join(gone) or "no scratch data was left")
-    for note in (each for each in remaining if not each.is_on(target)):
-        click.echo(f"warning: {scratch.elsewhere(note)}")
+    removed = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in remaining)
+    if not notes:
+        click.echo("no scratch data was left")
+    elif removed:
+        click.echo("\n".join(removed))
+    for note in remaining:
+        if not note.is_on(target):
+            click.echo(f"warning: {scratch.elsewhere(note)}")
     refuse(f"could not remove {line}" for line in left)
     return 0
 
 
 def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved, verb: str) -> None:
-    """Raise PlatformError if no experiment can run. An unsupported mode is named before a missing entry."""
+    """Raise PlatformError if no experiment can run, saying that nothing can be `verb` (run, or tried).
+
+    If the servers run in a mode that we cannot test, say that instead: adding an entry would not help.
+    """
     if resolved.possible:
         return
-    modes: list[str] = []
+    unsupported_modes: list[str] = []
     if not parts.in_cluster:
         with suppress(PlatformError), _held(file, parts, {}) as target, passwords.tried_once():
-            modes = [line for kind in parts for line in agreement.unsupported(target, kind)]
-    refuse(modes)
-    described = [each for each in resolved.experiments if each.component in parts] or resolved.experiments
-    why = "; ".join(dict.fromkeys(resolved.refusals[each.name] for each in described))
+            unsupported_modes = [line for kind in parts for line in agreement.unsupported(target, kind)]
+    refuse(unsupported_modes)  # raises only if there are any
+    for_described_servers = [each for each in resolved.experiments if each.component in parts]
+    worth_explaining = for_described_servers or resolved.experiments
+    why = "; ".join(dict.fromkeys(resolved.refusals[each.name] for each in worth_explaining))
     why = why or "the platform file describes no store and no identity"
     raise PlatformError(f"nothing can be {verb}: {why}; add an entry to {file}")
 
@@ -194,7 +214,7 @@ def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) 
     with _held(file, usable(parts, progress), locustfiles.named_in(file, parts)) as target:
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
-        Guardian(target.state, lambda: target).forget()
+        Guardian(target.state, lambda: target).forget()  # drops the undone faults from the journal
         with locks.of_servers(target):  # first, because another run may have stopped a server
             target.check_found(injects)
             target.services()
@@ -204,9 +224,12 @@ def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) 
 def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:
     """Return the kinds of fault that the experiments may inject. A user's own code may inject any."""
     steps = [step for each in chosen for step in each.content.get("method", ()) if step.get("type") == "action"]
-    own = [step["provider"] for step in steps if not step["provider"].get("module", "").startswith("chaosblink.")]
-    named = {name for each in chosen for name in each.faults}
-    return set(fault_names()) if any(map(experiment_parts.may_inject, own)) else named.intersection(fault_names())
+    providers = [step["provider"] for step in steps]
+    users_own = [each for each in providers if not each.get("module", "").startswith("chaosblink.")]
+    if any(map(experiment_parts.may_inject, users_own)):
+        return set(fault_names())
+    declared = {name for each in chosen for name in each.faults}
+    return declared.intersection(fault_names())
 
 
 def _longest_ttl(chosen: list[Experiment]) -> float:
@@ -223,7 +246,8 @@ def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int
     """Return how long the experiments last if every round uses up its bounds."""
 
     def round_s(each: Experiment) -> int:
-        if (part := parts.get(each.component)) is None:  # it takes away any server
+        part = parts.get(each.component)
+        if part is None:  # it is not about one entry, but may take away any server
             return each.seconds + AROUND_FAULT_S
         return each.storm_s + seconds(part.back_within) + seconds(part.redundant_within) + AROUND_FAULT_S
 
@@ -239,13 +263,15 @@ def _subject(parts: Parts) -> str:
 def _check_and_run(
     target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
 ) -> int:
-    """Try every account and apply the rules, then run the rounds and judge them.
+    """Try every account and check the servers' settings by the conformance rules. Then run the rounds and judge them.
 
-    The rules do not decide a maintenance, which may be their repair.
+    A broken rule does not fail a maintenance, because that maintenance may be its repair.
     """
     needs_rules = rule_verdicts.are_wanted() and not isinstance(chosen[0], Maintenance)
-    parts, resolved = target.parts, resolver.for_servers(chosen, target)
-    chosen, place = resolved.experiments, next(iter(parts.values())).place
+    parts = target.parts
+    resolved = resolver.for_servers(chosen, target)
+    chosen = resolved.experiments
+    place = next(iter(parts.values())).place  # how the first entry's servers are reached, such as `containers`
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
     with scratch.renewed(target):
         with target.hold():
@@ -264,6 +290,7 @@ def _check_and_run(
         }
         store_rules = partial(rule_verdicts.store, rules, f"chaosblink conformance {target.options}")
         code = on(target, chosen, options, progress, earlier, afterwards=store_rules)
-        if plugins.load("paths", LOGIN_PATH).component in parts:
+        identity_server = plugins.load("paths", LOGIN_PATH).component
+        if identity_server in parts:
             scratch.end_last_sessions(target, progress)
         return code

@@ -1,7 +1,9 @@
 """`run`, `check` and `rollback` for a platform file whose servers are in a Kubernetes cluster.
 
 Our clients must run inside the cluster. So each command checks the rights that `chaosblink allow` has granted, packs
-the user's files, and starts a Job that runs the same command.
+the user's files, and starts a Job that runs the same command. `from_file` is the caller.
+
+In all functions, `name` is the kubeconfig context, `file` is the platform file, and `parts` are its entries.
 """
 
 from __future__ import annotations
@@ -58,51 +60,75 @@ def run(
     `amend` gets the folders before they are compared with earlier runs. `repeat_with` replaces the options for
     cluster and file in the report's commands. A caller that applies the rules itself turns off `with_rules`.
     """
-    files = {each.file.name: text_files.read_text(each.file).encode() for each in chosen if each.file.suffix}
+    from_files = [each for each in chosen if each.has_file]  # the others are generated, and the pod can do that too
+    files = {each.file.name: text_files.read_text(each.file).encode() for each in from_files}
     files |= locustfiles.named_in(file, parts)
-    values = {f"var-files/{n}/{each.name}": portable(each) for n, each in enumerate(map(Path, options.var_files))}
-    files |= values  # they may hold secrets, so they travel in the Job's Secret
-    options = replace(options, var_files=tuple(str(FILES / path) for path in values))
+    var_files = _packed_var_files(options)
+    files |= var_files  # they may hold secrets, so they travel in the Job's Secret
+    options = replace(options, var_files=tuple(str(FILES / path) for path in var_files))
+
     api = connect(name)
-    selected, granted = _allowed(api, parts, file)
-    resolver.insist(chosen, UnopenedCluster(parts, granted), options, f"{selected} --image IMAGE")
+    platform_options, granted = _allowed(api, parts, file)
+    resolver.insist(chosen, UnopenedCluster(parts, granted), options, f"{platform_options} --image IMAGE")
     run_folder.check_parent()
+
     folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     if options.experiments:
-        in_pod = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
-        options = replace(options, experiments=in_pod)
+        names_in_pod = tuple(str(FILES / each.file.name) if each.has_file else each.name for each in chosen)
+        options = replace(options, experiments=names_in_pod)
     files[GRANTED] = " ".join(granted).encode()
-    files |= {} if with_rules and rule_verdicts.are_wanted() else {WITHOUT_RULES: b""}
-    arguments = [f"--name={file.stem}", *options.arguments(), *(["--verbose"] if is_verbose() else [])]
-    job = DescribedJob(api, usable(parts, progress), arguments, repeat_with or selected, folder, files=files)
-    return brought_back(*jobs.follow(api, job, folder, progress, amend), earlier)
+    if not (with_rules and rule_verdicts.are_wanted()):
+        files[WITHOUT_RULES] = b""  # this empty file tells the pod to skip the conformance rules
+    arguments = [f"--name={file.stem}", *options.arguments()]
+    if is_verbose():
+        arguments.append("--verbose")
+    job = DescribedJob(api, usable(parts, progress), arguments, repeat_with or platform_options, folder, files=files)
+    code, folders = jobs.follow(api, job, folder, progress, amend)
+    return brought_back(code, folders, earlier)
+
+
+def _packed_var_files(options: Options) -> dict[str, bytes]:
+    """Return each `--var-file` by its path in the pod. Each gets a numbered folder, because two may have one name."""
+    files = map(Path, options.var_files)
+    return {f"var-files/{number}/{file.name}": portable(file) for number, file in enumerate(files)}
 
 
 def check(name: str, file: Path, parts: Parts, progress: Progress, yes: bool = False) -> int:
     """Try the file in a Job, and return the exit code."""
     files = locustfiles.named_in(file, parts) | {GRANTED: b""}
     api = connect(name)
-    selected = _allowed(api, parts, file)[0]
+    platform_options, _ = _allowed(api, parts, file)
     consent.to_requests(parts, state_of(file), yes, api.cluster)
-    return DescribedJob(api, usable(parts, progress), [], selected, "", "check", files).run_and_remove(click.echo)
+    job = DescribedJob(
+        api, usable(parts, progress), arguments=[], options=platform_options, folder="", command="check", files=files
+    )
+    return job.run_and_remove(click.echo)
 
 
 def rollback(name: str, file: Path, parts: Parts) -> int:
     """Undo the leftovers in a Job, and return the exit code."""
     api = connect(name)
-    selected = _selected(api, file)
-    granted = described_rights.guard(api, parts, selected)  # a fault may keep the pods away, so they are not checked
+    platform_options = _platform_options(api, file)
+    granted = described_rights.guard(
+        api, parts, platform_options
+    )  # a fault may keep the pods away, so they are not checked
     files = {GRANTED: " ".join(granted).encode()}
-    return DescribedJob(api, usable(parts), [], selected, "", "rollback", files).run_and_remove(click.echo)
+    job = DescribedJob(
+        api, usable(parts), arguments=[], options=platform_options, folder="", command="rollback", files=files
+    )
+    return job.run_and_remove(click.echo)
 
 
 def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
-    """Return the options that select cluster and file, and the further rights; PlatformError unless the file fits."""
-    selected = _selected(api, file)
-    granted = described_rights.guard(api, parts, selected)
+    """Check our rights, and that the cluster has the file's pods; PlatformError otherwise.
+
+    Return the options that select cluster and file, and the further rights that `allow --also` has granted.
+    """
+    platform_options = _platform_options(api, file)
+    granted = described_rights.guard(api, parts, platform_options)
     described.check(api, parts)
-    return selected, granted
+    return platform_options, granted
 
 
-def _selected(api: Api, file: Path) -> str:
+def _platform_options(api: Api, file: Path) -> str:
     return shlex.join(["--context", api.cluster, "--platform", str(file)])

@@ -1,6 +1,7 @@
 """Checks the health of the servers around a round, and tells the user what a round is waiting for.
 
-This matters for a user's own servers, which a platform file describes: no fault may hit a store that is degraded.
+A round is one injection of a fault, and `folder` holds its recordings. Most of this applies only to a user's own
+servers, which a platform file describes (`FileTarget`): no fault may hit a store there that is already degraded.
 """
 
 from __future__ import annotations
@@ -24,29 +25,36 @@ from chaosblink.runs.watch import FailedBaseline
 from chaosblink.waiting import Timeout, repeated, until
 
 Progress = Callable[[str], None]
-QUIET_S, AGAIN_S = 15.0, 60.0
-"""Seconds before the run first reports a wait, and between further reports."""
+QUIET_S = 15.0
+"""Seconds before the run first reports a wait."""
+AGAIN_S = 60.0
+"""Seconds between further reports of the same wait."""
 
 
 @contextmanager
 def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -> Iterator[None]:
-    """Wait until every server is in service, or raise FailedBaseline. Then report the round's long waits."""
+    """Wait until every server is in service, or raise FailedBaseline. During the block, report the round's long waits.
+
+    With `weakened`, the user accepts an unhealthy platform, so there is no first wait.
+    """
     if not isinstance(target, FileTarget):
         yield
         return
-    for component in () if weakened else target.parts:
-        _until_healthy(target, component, progress)
-    reporting = repeated(_Waits(target, folder, progress).tell, 1.0, OSError, ValueError, PlatformError)
+    if not weakened:
+        for component in target.parts:
+            _until_healthy(target, component, progress)
+    ignored_errors = (OSError, ValueError, PlatformError)
+    reporting = repeated(_Waits(target, folder, progress).tell, 1.0, *ignored_errors)
     with reporting, after_start.attending_pods(target, folder / TIMELINE):
         yield
 
 
 def wait_for_redundancy(target: Target, stores: Iterable[str], within: float) -> None:
     """Wait for up to `within` seconds until these stores are redundant, on any kind of platform."""
-    names = {store.partition("-")[0] for store in stores} & {*target.components()}
-    servers = [components.of(target, name) for name in names]
+    kinds = {store.partition("-")[0] for store in stores}  # a store with several replica sets is named `KIND-2`
+    groups = [components.of(target, kind) for kind in kinds & {*target.components()}]
     with suppress(Timeout):
-        until(lambda: all(each.redundant()[0] for each in servers), within, "all is redundant", 1)
+        until(lambda: all(servers.redundant()[0] for servers in groups), within, "all is redundant", every=1)
 
 
 def not_begun(target: Target, folder: Path) -> RoundFacts:
@@ -61,16 +69,21 @@ def not_back(target: Target, folder: Path) -> RoundFacts:
     if not isinstance(target, FileTarget):
         return {}
     faults = [event.data for event in read_events(folder / TIMELINE) if event.kind == "fault"]
-    victims = {name for fault in faults if fault.get("event") == "bitten" for name in fault["victims"]}
-    products = {each.name: components.KNOWN[each.component] for each in target.instances() if each.name in victims}
-    reads = [read for read in read_final_reads(folder / FINAL_READS) if read.instance in products]
-    away = {read.instance for read in reads if not read.complete and read.role not in products[read.instance].working}
+    took_effect = [fault for fault in faults if fault.get("event") == "bitten"]
+    victims = {name for fault in took_effect for name in fault["victims"]}
+    working_roles = {
+        each.name: components.KNOWN[each.component].working for each in target.instances() if each.name in victims
+    }
+    reads = [read for read in read_final_reads(folder / FINAL_READS) if read.instance in working_roles]
+    away = {read.instance for read in reads if not read.complete and read.role not in working_roles[read.instance]}
     return {"not_back": sorted(away)} if away else {}
 
 
 def _until_healthy(target: FileTarget, component: str, progress: Progress) -> None:
-    servers, within = components.of(target, component), seconds(target.parts[component].redundant_within)
-    why, announced = "", False
+    servers = components.of(target, component)
+    within = seconds(target.parts[component].redundant_within)
+    why = ""
+    announced = False
 
     def is_healthy() -> bool:
         nonlocal why, announced
@@ -90,30 +103,36 @@ def _until_healthy(target: FileTarget, component: str, progress: Progress) -> No
 
 def _with_advice(target: FileTarget, component: str, why: str) -> str:
     """Return why a component is not in service, with advice and the last output of its dead servers."""
-    more = [components.KNOWN[component].advice().help_for(why), *after_start.last_words_of_the_dead(target, component)]
-    return "; ".join(filter(None, (why or "it does not answer", *more)))
+    advice = components.KNOWN[component].advice().help_for(why)
+    last_output = after_start.last_words_of_the_dead(target, component)
+    return "; ".join(filter(None, (why or "it does not answer", advice, *last_output)))
 
 
 class _Waits:
     """Follows a round's timeline, and reports a probe that is taking long."""
 
     def __init__(self, target: FileTarget, folder: Path, progress: Progress) -> None:
-        self._target, self._timeline, self._progress = target, Tail(folder / TIMELINE), progress
+        self._target = target
+        self._timeline = Tail(folder / TIMELINE)
+        self._progress = progress
         self._probe = ""
         """What the experiment is waiting for; empty while it is not."""
         self._due = 0.0
         """When the next line is to be printed."""
         self._answer: dict[str, Any] = {}
-        """The data of the last `redundant` event, if it was a no."""
+        """The last check of redundancy, with its `component` and `why`; empty if it passed."""
 
     def tell(self) -> None:
         """Print a line if one is due."""
         for event in self._timeline.new_lines():
             if event["kind"] == "mark" and "probe" in event["data"]:  # it is empty when the probe ends
-                self._probe, self._due, self._answer = event["data"]["probe"], time.monotonic() + QUIET_S, {}
+                self._probe = event["data"]["probe"]
+                self._due = time.monotonic() + QUIET_S
+                self._answer = {}
             elif event["kind"] == "redundant":
                 self._answer = {} if event["data"]["redundant"] else event["data"]
         if self._probe and time.monotonic() >= self._due:
-            self._due, answer = time.monotonic() + AGAIN_S, self._answer
+            self._due = time.monotonic() + AGAIN_S
+            answer = self._answer
             why = f": {_with_advice(self._target, answer['component'], answer['why'])}" if answer else ""
             self._progress(f"waiting until {self._probe}{why}")

@@ -22,7 +22,8 @@ def follow(
 ) -> tuple[int, list[Path]]:
     """Show a Job's output until it ends, download its run folders, and return its exit code and the folders.
 
-    `amend` may add to the folders, also to those of an interrupted run.
+    `folder` begins the names of its run folders; `--confirm` makes a second one. `amend` may add files to them, also
+    after an interrupt. For `chaosblink watch`, the output of the user's command is relayed to the pod meanwhile.
     """
     progress(f"Job {job.name} in cluster {api.cluster}")
     try:
@@ -35,19 +36,19 @@ def follow(
         raise
     finally:
         with undisturbed():
-            brought = fetch(api, job.image, folder, progress)
+            downloaded = fetch(api, job.image, folder, progress)
             job.remove()
-            amend(brought)
-    for place in brought:
+            amend(downloaded)
+    for place in downloaded:
         run_folder.conclude(place)
-    return code, brought
+    return code, downloaded
 
 
-def fetch(api: Api, image: str, beginning: str, progress: Progress) -> list[Path]:
+def fetch(api: Api, image: str, name_prefix: str, progress: Progress) -> list[Path]:
     """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
     with reader(api, image) as volume:
-        chosen = [run for run in volume.runs() if run.startswith(beginning)]
-        brought = [volume.bring(run, run_folder.RUNS) for run in chosen]
-    for place in brought:
+        chosen = [run for run in volume.runs() if run.startswith(name_prefix)]
+        downloaded = [volume.bring(run, run_folder.RUNS) for run in chosen]
+    for place in downloaded:
         progress(f"run folder: {place}")
-    return brought
+    return downloaded

@@ -25,12 +25,16 @@ PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh", 
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """The data of one client process in one store; `platform` is the content of the platform file."""
+    """A note that one client process has written test data to one store."""
 
     store: str
+    """The store's kind, with a number if it has several replica sets: `KIND-2`."""
     run: str
+    """The id of the client process, which is part of the names of its data."""
     paths: list[str]
+    """The names of the process's clients, such as `KIND/fresh`."""
     platform: dict[str, Any]
+    """The content of the platform file at that time, which lists the user's servers in one entry for each kind."""
 
     @property
     def kind(self) -> str:
@@ -39,16 +43,18 @@ class Note:
     @property
     def place_keys(self) -> tuple[str, ...]:
         """The keys of the store's entry that decide where the data is."""
-        return (*PLACE, *(stores.kind(self.kind) or stores.Store).place_keys)
+        store_class = stores.kind(self.kind) or stores.Store  # its plug-in may have been uninstalled
+        return (*PLACE, *store_class.place_keys)
 
     def is_on(self, target: Target) -> bool:
         """Return whether the target's file describes the place of this data."""
-        then, now = self.platform[self.kind], target.settings.get(self.kind, {})
-        return all(then.get(key) == now.get(key) for key in self.place_keys)
+        entry_then = self.platform[self.kind]
+        entry_now = target.settings.get(self.kind, {})
+        return all(entry_then.get(key) == entry_now.get(key) for key in self.place_keys)
 
 
 def notes_of(target: Target, spec: Spec) -> list[Note]:
-    """Return a note for each store from which these clients' data must be removed."""
+    """Return a note for each store that the clients in `spec` write to, unless its entry sets `data_may_stay`."""
     paths = [each.path for each in spec.paths]
     notes = [Note(store, spec.run, paths, redacted_values(target.settings)) for store in stores.written_to(spec)]
     return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
@@ -57,7 +63,7 @@ def notes_of(target: Target, spec: Spec) -> list[Note]:
 def add(target: Target, spec: Spec, only: str = "") -> None:
     """Note that these clients are about to write to every store, or `only` to one."""
     for note in notes_of(target, spec):
-        if only in ("", note.store):
+        if not only or note.store == only:
             _write(_file(target, note), note)
 
 
@@ -77,9 +83,10 @@ def strike(target: Target, note: Note) -> None:
 
 
 def read(state: Path) -> list[Note]:
-    """Return a note for all data that may still exist."""
+    """Return a note for all data that may still exist. `state` is the folder in which we keep a platform's state."""
     return [Note(**json.loads(file.read_text(encoding="utf-8"))) for file in sorted((state / FOLDER).glob("*.json"))]
 
 
 def _file(target: Target, note: Note) -> Path:
-    return target.state / FOLDER / f"{hashlib.sha256(f'{note.store} {note.run}'.encode()).hexdigest()[:16]}.json"
+    digest = hashlib.sha256(f"{note.store} {note.run}".encode()).hexdigest()
+    return target.state / FOLDER / f"{digest[:16]}.json"

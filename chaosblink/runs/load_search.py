@@ -1,6 +1,8 @@
 """`run --find-load`: measures the capacity, and bisects for the highest load at which a fault breaks no promise.
 
-Each step is an ordinary run of one experiment at a share of the capacity, in its own folder below that of the search.
+The capacity is the requests a second that the platform serves without a fault. A promise is a limit that a run checks,
+such as the longest outage. Each step of the search is an ordinary run of one experiment at a share of the capacity, in
+its own folder below that of the search.
 """
 
 from __future__ import annotations
@@ -61,7 +63,9 @@ def search(
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
     with target.hold():
         capacity_per_s = capacity.measured(target, progress)
-    result = Search(experiment.name, experiment.title, capacity_per_s, allowed_cores(), _shares_cores(target))
+    result = Search(
+        experiment.name, experiment.title, capacity_per_s, cores=allowed_cores(), shares_cores=_shares_cores(target)
+    )
     folder = run_folder.place(f"{target.kind}-highest-load")
     folder.mkdir(parents=True, exist_ok=True)
 
@@ -86,34 +90,46 @@ def search(
 
 def bisection(capacity_per_s: float, step: Callable[[float], Step]) -> Iterator[Step]:
     """Yield the steps. The search ends early if the platform does not recover, because no later step could begin."""
-    low, high, tried = 0.0, 100.0, set()
+    low_percent = 0.0
+    high_percent = 100.0
+    tried_loads = set()
     for _ in range(STEPS):
-        percent = (low + high) / 2
-        if (load := rates.share_of(capacity_per_s, percent)) in tried:
+        percent = (low_percent + high_percent) / 2
+        load = rates.share_of(capacity_per_s, percent)
+        if load in tried_loads:  # loads are whole numbers, so a small capacity has few of them
             return
-        tried.add(load)
-        last = step(load)
-        if not (last.injected or last.unwell or last.lost_data):  # one bad moment must not halve the answer
-            last = step(load)
-        yield last
-        if last.unwell:
+        tried_loads.add(load)
+        result = step(load)
+        failed_only_before_fault = not (result.injected or result.unwell or result.lost_data)
+        if failed_only_before_fault:  # try once more, because one bad moment must not halve the answer
+            result = step(load)
+        yield result
+        if result.unwell:  # the platform has not recovered
             return
-        low, high = (percent, high) if last.verdict == highest_load.KEPT else (low, percent)
+        if result.verdict == highest_load.KEPT:
+            low_percent = percent
+        else:
+            high_percent = percent
 
 
 def _shares_cores(target: Target) -> bool | None:
     """Return whether servers run on this machine; None if that is unknown, as for the nodes of a cluster."""
-    return any(target.whereabouts(each) or each.address.startswith("127.") for each in target.instances()) or None
+    for instance in target.instances():
+        has_local_process = bool(target.whereabouts(instance))
+        if has_local_process or instance.address.startswith("127."):
+            return True
+    return None
 
 
 def _lasting_trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
-    """Wait without load until the servers are redundant and every path is served; otherwise return what is wrong."""
+    """Wait without load until the servers are redundant and requests succeed. Return what is still wrong, or ""."""
     why = ""
 
     def is_healthy() -> bool:
         nonlocal why
-        before, why = why, _trouble(target, experiment, progress)
-        if why and not before:
+        was_reported = bool(why)
+        why = _trouble(target, experiment, progress)
+        if why and not was_reported:
             progress(f"waiting up to {HEALS_WITHIN_S:g} s without load: {why}")
         return not why
 
@@ -124,9 +140,11 @@ def _lasting_trouble(target: Target, experiment: Experiment, progress: Progress)
 
 def _trouble(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Return why the platform is not healthy now; empty if it is."""
-    hit = {experiment.component, components.store_for(experiment.component)}
-    for name in sorted(hit & {each.component for each in target.instances()}):
-        if not (answer := components.of(target, name).redundant()).ok:
-            return f"{name} is not redundant: {answer.why}"
+    hit = {experiment.component, components.store_for(experiment.component)}  # a pooler, for example, and its database
+    present = {instance.component for instance in target.instances()}
+    for name in sorted(hit & present):
+        redundancy = components.of(target, name).redundant()
+        if not redundancy.ok:
+            return f"{name} is not redundant: {redundancy.why}"
     failing = trial.failing(target, progress)
     return f"requests fail on {', '.join(failing)}" if failing else ""

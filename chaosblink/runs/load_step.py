@@ -37,13 +37,17 @@ def wait_for_first_request(locust: ChildProcess, request_log: Path, within: floa
 def measure(locust: ChildProcess, request_log: Path, warm_up_s: float, seconds: float) -> Measurement:
     """Let Locust warm up, measure it for `seconds`, and stop it; PlatformError if it ends earlier."""
     _keep_running(locust, warm_up_s)
-    begin, generator_before, machine_before = time.monotonic_ns(), locust.cpu_s(), _busy_cpu_s()
+    began_ns = time.monotonic_ns()
+    locust_cpu_before_s = locust.cpu_s()
+    machine_cpu_before_s = _busy_cpu_s()
     _keep_running(locust, seconds)
-    end, generator_s, machine_s = time.monotonic_ns(), locust.cpu_s() - generator_before, _busy_cpu_s() - machine_before
+    ended_ns = time.monotonic_ns()
+    locust_cpu_s = locust.cpu_s() - locust_cpu_before_s
+    machine_cpu_s = _busy_cpu_s() - machine_cpu_before_s
     locust.stop()
-    requests = [each for each in read_requests(request_log) if begin <= each["end"] < end]
-    took_s = (end - begin) / 1e9
-    return Measurement(requests, took_s, generator_s / took_s, machine_s / took_s)
+    requests = [each for each in read_requests(request_log) if began_ns <= each["end"] < ended_ns]
+    took_s = (ended_ns - began_ns) / 1e9
+    return Measurement(requests, took_s, generator_cores=locust_cpu_s / took_s, machine_cores=machine_cpu_s / took_s)
 
 
 def _keep_running(locust: ChildProcess, seconds: float) -> None:
@@ -55,4 +59,5 @@ def _keep_running(locust: ChildProcess, seconds: float) -> None:
 def _busy_cpu_s() -> float:
     """Return the machine's busy CPU seconds since boot, on all cores."""
     times = psutil.cpu_times()
+    # Linux counts `guest` in `user` too, so the sum has it twice.
     return float(sum(times) - times.idle - getattr(times, "iowait", 0.0) - getattr(times, "guest", 0.0))

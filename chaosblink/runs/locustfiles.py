@@ -1,6 +1,10 @@
 """Finds the files that a user's own locustfile needs in a pod, and tries it for a few seconds before a run.
 
-`trial` is what `loadtests/own_load.py` saw in those seconds: successes and failures by request, errors, and settings.
+A run in a cluster gets only the files that we pack, so we follow the locustfile's imports and file names.
+
+For the trial, Locust runs our wrapper `loadtests/own_load.py`, which writes what it saw as JSON. In that `trial`,
+`succeeded` has a count and `failed` a reason for each request's name, and `errors` are the tasks' exceptions. `users`,
+`left_out` (user classes), `shape`, `fixed_count` and `think_s` (the longest pause) describe the simulated users.
 """
 
 from __future__ import annotations
@@ -26,6 +30,7 @@ from chaosblink.system.text_files import FileError
 TAKEN = ("platform", GRANTED, WITHOUT_RULES, LOCUSTFILE)
 """The names of the run's own files in its pod."""
 ENDS_WITHIN_S = 90.0
+"""Seconds after which a trial that has not ended counts as blocked."""
 REMEDIES = {
     "has no host": "set `host` in that class; locust.conf and LOCUST_HOST are not read",
     "ModuleNotFoundError": "put the module beside the locustfile, or add its package to the suite's image",
@@ -45,15 +50,18 @@ def files(locustfile: Path) -> dict[str, bytes]:
 
     Raise FileError if a module is not valid Python.
     """
-    folder, contents, unread = locustfile.parent, {LOCUSTFILE: text_files.read_text(locustfile).encode()}, [locustfile]
-    while unread:
-        for each in _files_used_by(unread.pop(), folder):
-            name = each.relative_to(folder).as_posix()
+    folder = locustfile.parent
+    contents = {LOCUSTFILE: text_files.read_text(locustfile).encode()}
+    modules_to_scan = [locustfile]
+    while modules_to_scan:
+        for file in _files_used_by(modules_to_scan.pop(), folder):
+            name = file.relative_to(folder).as_posix()
             if name.partition("/")[0] in TAKEN:
-                raise FileError(f"{each}: the run has a file of that name; rename it")
+                raise FileError(f"{file}: the run has a file of that name; rename it")
             if name not in contents:
-                contents[name] = _content(each)
-                unread += [each] if each.suffix == ".py" else []
+                contents[name] = _content(file)
+                if file.suffix == ".py":
+                    modules_to_scan.append(file)
     return contents
 
 
@@ -70,20 +78,25 @@ def _files_used_by(source: Path, folder: Path) -> Iterator[Path]:
         nodes = list(ast.walk(ast.parse(text_files.read_text(source), str(source))))
     except (SyntaxError, ValueError) as error:
         raise FileError(f"{source}, line {getattr(error, 'lineno', 1)}: {error.args[0]}; correct it") from None
-    places: list[Path] = []
+    candidates: list[Path] = []
     for node in nodes:
         if isinstance(node, ast.Import):
-            places += [file for each in node.names for file in _modules(folder, each.name)]
+            for alias in node.names:
+                candidates += _modules(folder, alias.name)
         elif isinstance(node, ast.ImportFrom) and node.level <= len(source.parents):
-            start = source.parents[node.level - 1] if node.level else folder
-            places += [file for each in node.names for file in _modules(start, f"{node.module or ''}.{each.name}")]
+            start = source.parents[node.level - 1] if node.level else folder  # `level` counts the leading dots
+            for alias in node.names:
+                candidates += _modules(start, f"{node.module or ''}.{alias.name}")
         elif text := _path_in(node):
-            places += [folder / text, source.parent / text]
-    below = (each for each in places if each.is_relative_to(folder) and ".." not in each.relative_to(folder).parts)
-    yield from (each for each in below if os.path.isfile(each))  # noqa: PTH113 - takes any text, however long
+            candidates += [folder / text, source.parent / text]
+    for path in candidates:
+        is_below_folder = path.is_relative_to(folder) and ".." not in path.relative_to(folder).parts
+        if is_below_folder and os.path.isfile(path):  # noqa: PTH113 - Path.is_file raises an error for a long text
+            yield path
 
 
 def _modules(start: Path, dotted: str) -> Iterator[Path]:
+    """Yield the files that an import of `a.b` may read: a.py, a/__init__.py, a/b.py and a/b/__init__.py."""
     for part in filter(None, dotted.split(".")):
         start /= part
         yield from (start.with_name(f"{part}.py"), start / "__init__.py")
@@ -99,9 +112,13 @@ def _path_in(node: ast.AST) -> str:
 
 
 def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
-    """Run the locustfile as a run would; return a line if it is unusable, and print what the user should know."""
+    """Try the locustfile. Return a line if it is unusable; otherwise print what the user should know.
+
+    `bound_s` is the shortest outage that the run must be able to notice.
+    """
     with tempfile.TemporaryDirectory() as folder:
-        result, log = Path(folder, "seen.json"), Path(folder, "log")
+        result = Path(folder, "seen.json")
+        log = Path(folder, "log")
         with ChildProcess("your locustfile", locust.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
             try:
                 load.wait(ENDS_WITHIN_S)
@@ -119,6 +136,7 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
 
 
 def _problem(trial: dict[str, Any]) -> str:
+    """Return why a trial shows the locustfile to be unusable, or "". `trial` is empty if Locust wrote no result."""
     if trial.get("errors") and not (trial["succeeded"] and trial.get("users")):
         error = trial["errors"][0]
         return "; ".join([error, *(remedy for text, remedy in REMEDIES.items() if text in error)])
@@ -130,6 +148,7 @@ def _problem(trial: dict[str, Any]) -> str:
 
 
 def _only_failed(trial: dict[str, Any]) -> str:
+    """Return the requests that never succeeded, each with its reason."""
     return names([f"{name!a} ({why})" for name, why in trial["failed"].items() if name not in trial["succeeded"]])
 
 

@@ -35,6 +35,7 @@ class Lookout:
         self._run = run
         self._recorders: dict[ChildProcess, tuple[str, ...]] = {}
         self._last_well_at = time.monotonic_ns()
+        """When `look` last saw no trouble (ns). The recordings can be trusted up to then."""
         self._disk_was_full = False
         self._trouble: Trouble | None = None
 
@@ -55,23 +56,24 @@ class Lookout:
         self._try_disk()
         dead = [each for each in self._recorders if each.died]
         if self._disk_was_full or _is_full(error):  # it also kills recorders
-            self._disk_was_full, damaged = True, [HISTORY, JOURNAL, TIMELINE]
+            self._disk_was_full = True
+            damaged = [HISTORY, JOURNAL, TIMELINE]
             why = "our own disk was full"
         elif dead:
             damaged = sorted({file for each in dead for file in self._recorders[each]})
+            # The recorder named "your locustfile" becomes "our locustfile process".
             why = "; ".join(f"our {each.name.removeprefix('your ')} process {each.last_words}" for each in dead)
         else:
             self._last_well_at = now
             return None
-        self._trouble = Trouble(
-            why=self._trouble["why"] if self._trouble else why, since=self._last_well_at, damaged=damaged
-        )
+        first_cause = self._trouble["why"] if self._trouble else why
+        self._trouble = Trouble(why=first_cause, since=self._last_well_at, damaged=damaged)
         return self._trouble
 
     def check(self) -> None:
         """Raise OwnTrouble if there has been any."""
-        if found := self.look():
-            raise OwnTrouble(found["why"])
+        if trouble_now := self.look():
+            raise OwnTrouble(trouble_now["why"])
 
     def _try_disk(self) -> None:
         if not has_room(self._run):
@@ -109,8 +111,9 @@ def remove_torn_lines(folder: Path) -> None:
     """Remove the lines of a round's recordings that a kill or a full disk has cut short."""
     for file in folder.glob("*.jsonl"):
         lines = file.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
-        if len(whole := [*filter(_is_whole, lines)]) < len(lines):
-            text_files.write_text(file, "".join(whole))
+        whole_lines = [line for line in lines if _is_whole(line)]
+        if len(whole_lines) < len(lines):
+            text_files.write_text(file, "".join(whole_lines))
 
 
 def _is_whole(line: str) -> bool:
@@ -121,4 +124,6 @@ def _is_whole(line: str) -> bool:
 
 def _is_full(error: BaseException | None) -> bool:
     """Return whether an error, or one during which it was raised, says that a disk is full."""
-    return error is not None and (getattr(error, "errno", None) in text_files.FULL or _is_full(error.__context__))
+    if error is None:
+        return False
+    return getattr(error, "errno", None) in text_files.FULL or _is_full(error.__context__)

@@ -1,8 +1,10 @@
 """Tries a platform file without a fault. This is `chaosblink check`, and the first step of every run with a file.
 
-For each `kind` of server, which is an entry of the file, all servers must be healthy and agree with the file. A store
-must then take a test write that can be removed again, and an identity server a login. Each problem becomes one line
-with a remedy.
+The file lists the user's servers in one entry for each `kind` of server (`target.parts`). All of them must be healthy
+and agree with the file. A store must then take a test write that can be removed again, and an identity server a login.
+Last, we try the user's application: its *paths* (the HTTP requests that the file lists) and its locustfile.
+
+Each problem becomes one line with a remedy. `spec` holds the settings of our clients, such as addresses and accounts.
 """
 
 from __future__ import annotations
@@ -43,7 +45,9 @@ from chaosblink.runs.streams import own_locustfile
 from chaosblink.waiting import Timeout
 
 STEADY_WITHIN_S = 20.0
+"""Seconds in which the servers must be healthy, and again in which they must know each other."""
 CONNECTS_WITHIN_S = 3.0
+"""Seconds for a plain TCP connection, which tells a blocked network from a silent server."""
 STALE_CONNECTIONS = 10
 """How many server errors in a row a path may answer at first: each stale connection of its pool fails once."""
 PRIVATE_CA = "to trust a private CA, add `account: {ca.crt: file:PATH}` to the path (in a cluster, secret:NAME/KEY)"
@@ -84,8 +88,10 @@ def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0)
     Credentials must last for `run_s` seconds.
     """
     results: dict[str, Checked] = {}
+    # Servers that elect another kind's leader come first. If they have problems, the other kind would only repeat them.
     for kind in sorted(target.parts, key=lambda kind: bool(components.KNOWN[kind].elected_by)):
-        if not results.get(components.KNOWN[kind].elected_by, Checked()).problems:  # it would repeat them
+        electors = results.get(components.KNOWN[kind].elected_by)
+        if not (electors and electors.problems):
             results[kind] = _check_servers(target, kind, run_s)
     for kind, each in results.items():
         for line in _lines(kind, each):
@@ -116,33 +122,36 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
 def _check_servers(target: FileTarget, kind: str, run_s: float) -> Checked:
     """Check one kind of server. A later check runs only if the earlier ones found no problem."""
     instances = target.instances(kind)
-    checked, servers = Checked(len(instances)), components.of(target, kind)
-    if in_cluster(target) and (
-        without_agent := sorted({one.node for one in instances} - set(target.agent_addresses()))
-    ):
-        checked.problems.append(
-            f"{kind}: no agent is ready on {', '.join(without_agent)}; run `chaosblink allow` again"
-        )
+    checked = Checked(servers=len(instances))
+    servers = components.of(target, kind)
+    if in_cluster(target):  # our agent injects the faults on each node
+        without_agent = sorted({one.node for one in instances} - set(target.agent_addresses()))
+        if without_agent:
+            nodes = ", ".join(without_agent)
+            checked.problems.append(f"{kind}: no agent is ready on {nodes}; run `chaosblink allow` again")
     try:
         if refused := agreement.unsupported(target, kind) or list(agreement.of_addresses(target, kind)):
             checked.problems += refused
             return checked
         troubles = agreement.troubles(target, kind, STEADY_WITHIN_S)
-        problems, doubts = ([], []) if troubles else agreement.of_members(target, kind, STEADY_WITHIN_S)
+        member_problems, member_warnings = ([], []) if troubles else agreement.of_members(target, kind, STEADY_WITHIN_S)
         spec = workload.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
-        if problems := problems or list(_by_remedy(target, kind, troubles)):
-            checked.problems += problems
+        if troubles or member_problems:
+            checked.problems += member_problems or list(_by_remedy(target, kind, troubles))
         elif kind == logins_of(spec).component:
             _check_logins(logins_of(spec), checked)
-        elif stores.kind(kind):
-            leaders = (one for one in instances if servers.role(one) == servers.leading)
-            [leader] = instances[:1] if servers.all_write else leaders
-            if target.parts.managed:
+        elif stores.kind(kind):  # it is a store
+            if servers.all_write:  # there is no leader, so any server will do
+                [leader] = instances[:1]
+            else:
+                [leader] = (one for one in instances if servers.role(one) == servers.leading)
+            if target.parts.managed:  # a managed service's endpoint must lead to its leader
                 only_leader(servers, leader)
             _remove_earlier(target, kind, checked)
-            _check_store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
+            demand = Demand(run_s, seconds(target.parts[kind].back_within))
+            _check_store(target, spec, leader, demand, checked)
         if not checked.problems:
-            checked.warnings += doubts
+            checked.warnings += member_warnings
         checked.warnings += target.advice.warnings(kind)
     except Exception as error:  # client libraries raise their own types
         checked.problems.append(_error_line(target, kind, error))
@@ -162,22 +171,23 @@ def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:
     earlier = [note for note in scratch.noted(target) if note.kind == kind]
     left = scratch.remove_noted(target, earlier, within=0)
     checked.warnings += [f"an earlier run has left {line}" for line in left]
-    still = scratch.noted(target)
-    checked.removed += dict.fromkeys(scratch.described(note) for note in earlier if note not in still)
+    remaining = scratch.noted(target)
+    checked.removed += dict.fromkeys(scratch.described(note) for note in earlier if note not in remaining)
 
 
 def _check_store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
-    """Check that writes are harmless to the store, and only then try one."""
+    """Check that writes are harmless to the store, and only then try one. `demand` is what the run will ask of it."""
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
     store = stores.of(spec, name)
     checked.connection_budget = clients_budget.of(spec, name)
-    concerns = dict.fromkeys(store.concerns(leader, demand))
+    concerns = dict.fromkeys(store.concerns(leader, demand))  # an Obstacle forbids the run; other concerns only warn
     checked.warnings += [f"{kind}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{kind}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:
         checked.problems += obstacles
         return
-    noted = replace(spec, paths=[PathSpec(f"{name}/persistent", 0, 0)])
+    # Note the test write beforehand, so that a later run removes it if this one is killed.
+    noted = replace(spec, paths=[PathSpec(f"{name}/persistent", interval_ms=0, deadline_ms=0)])
     ledger.add(target, noted, only=name)
     try:
         store.check(leader)
@@ -207,7 +217,8 @@ def _by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[s
         by_remedy[remedy(target, kind, line)].append(line)
     yield from (f"{kind}: {line}" for line in by_remedy.pop("", ()))
     for step, (first, *others) in by_remedy.items():
-        yield f"{kind}: {first}{f', and {len(others)} more' if others else ''}; {step}"
+        more = f", and {len(others)} more" if others else ""
+        yield f"{kind}: {first}{more}; {step}"
 
 
 def _error_line(target: FileTarget, kind: str, error: Exception) -> str:
@@ -220,14 +231,16 @@ def _error_line(target: FileTarget, kind: str, error: Exception) -> str:
 
 def remedy(target: Target, kind: str, error_text: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
-    product, place = components.KNOWN[kind].advice(), target.advice
-    for pattern, step in (*product.remedies.items(), *REMEDIES.items()):
+    product_advice = components.KNOWN[kind].advice()
+    place_advice = target.advice  # it depends on where the servers run: containers, machines or a cluster
+    for pattern, step in (*product_advice.remedies.items(), *REMEDIES.items()):
         if re.search(pattern, error_text, re.IGNORECASE):
-            return step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
+            return step.replace("{accounts}", place_advice.accounts).replace("{clients}", place_advice.clients)
+    # An error that begins with no server's name may be about any server, or about the address of their service.
     named = [each for each in target.instances(kind) if error_text.startswith(f"{each.name} ")]
     servers = named or target.instances(kind)
     if HANG_UP.search(error_text):
-        return place.if_it_hangs_up(servers) or product.if_it_hangs_up
+        return place_advice.if_it_hangs_up(servers) or product_advice.if_it_hangs_up
     if not SILENCE.search(error_text):
         return ""
     addresses = [(each.address, each.port) for each in servers]
@@ -235,7 +248,7 @@ def remedy(target: Target, kind: str, error_text: str) -> str:
         addresses.append((service.address, service.port))
     if all(_connects(*address) for address in addresses):
         return "its port accepts connections, so the network lets them pass"
-    return f"no connection is made: {place.if_unreachable}"
+    return f"no connection is made: {place_advice.if_unreachable}"
 
 
 def _connects(address: str, port: int) -> bool:
@@ -258,23 +271,22 @@ def _check_application(target: FileTarget, progress: Callable[[str], None]) -> l
             else:
                 progress(f"{name}: answers as expected")
     if locustfile := own_locustfile():
-        bound_s = min(
-            (seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)), default=30
-        )
-        problems += locustfiles.problems(locustfile, bound_s, progress)
+        outage_bounds_s = [seconds(part.back_within) for kind, part in target.parts.items() if not is_other(kind)]
+        problems += locustfiles.problems(locustfile, min(outage_bounds_s, default=30), progress)
     return problems
 
 
 async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
     """Send the request, and repeat it after a few answers with status 5xx."""
-    for left in reversed(range(STALE_CONNECTIONS + 1)):
+    for retries_left in reversed(range(STALE_CONNECTIONS + 1)):
         try:
             return await asyncio.wait_for(client.operate(attempt), attempt.deadline_s)
         except Refused as refusal:
-            if not left or "status:5" not in str(refusal):
+            is_server_error = "status:5" in str(refusal)
+            if not retries_left or not is_server_error:
                 raise
-            if str(refusal).startswith(LOGIN):
-                await asyncio.sleep(LOGINS_APART_S)  # the pace of logins
+            if str(refusal).startswith(LOGIN):  # the path's own login failed, and logins must stay this far apart
+                await asyncio.sleep(LOGINS_APART_S)
     return None
 
 
@@ -282,7 +294,7 @@ async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
     """Send one request of the user's application, and return what is wrong; empty if nothing is."""
     client = HttpPath(spec, path)
     for _ in range(2):  # one slow answer decides nothing
-        attempt = Attempt("check", 0, 0, path.deadline_ms / 1000)
+        attempt = Attempt("check", due=0, start=0, deadline_s=path.deadline_ms / 1000)
         try:
             await _past_stale_connections(client, attempt)
         except TimeoutError:
@@ -292,6 +304,7 @@ async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
         except (aiohttp.ClientError, OSError, ValueError) as error:
             return unanswered(error, PRIVATE_CA)
         return await read_back.problem(client, path)
-    if attempt.step != "answer":
+    was_connected = attempt.step == "answer"  # the step in which the second attempt timed out
+    if not was_connected:
         return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"
     return f"the server accepts the connection, but does not answer within {attempt.deadline_s:g} s"

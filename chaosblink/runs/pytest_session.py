@@ -25,7 +25,10 @@ _LONGEST = 600
 
 
 def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
-    """Write the report. Return its exit code, its text, and the failures that pytest does not know of."""
+    """Join the runs' folders and the tests' results in `folder`, and write one report there.
+
+    Return its exit code, its text for the terminal, and the failures that pytest does not know of.
+    """
     joining.join(runs, folder)
     record(folder, tests)
     page = publish(folder)
@@ -33,12 +36,12 @@ def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dic
         print_table(folder)
         print(f"report: {page}")
     result = outcome.decide(folder)
-    failures = {
-        verdict.key.lstrip("/"): f"{sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
-        for verdict in result.verdicts
-        if verdict.key in result.failing
-        if verdict.component != TESTS or not any(test["failed"] for test in tests)
-    }
+    a_test_has_failed = any(test["failed"] for test in tests)
+    failures = {}
+    for verdict in result.verdicts:
+        pytest_knows_it = verdict.component == TESTS and a_test_has_failed
+        if verdict.key in result.failing and not pytest_knows_it:
+            failures[verdict.key.lstrip("/")] = f"{sentence(verdict)}: {verdict.verdict}: {verdict.why}\nreport: {page}"
     return {"exit_code": result.code, "text": text.getvalue().strip(), "failures": failures}
 
 
@@ -46,9 +49,10 @@ def record(folder: Path, tests: list[dict[str, Any]]) -> None:
     """Store the tests' results without secrets. A time that could not be judged is not the platform's failure."""
     strict = is_strict(folder)
     for test in tests:
-        name, bracket, parameters = test["name"].partition("[")
+        function, bracket, parameters = test["name"].partition("[")  # only the parameters can hold a secret
         message = " ".join(without_secrets(test["message"]).split())[:_LONGEST]
+        name = function + bracket + without_secrets(parameters)
+        # If the machine was too slow to measure a time, the test is skipped, or fails in a strict run.
         untimed = message.startswith(NOT_TIMED) and (test["result"] == NOT_RUN or strict)
-        name += bracket + without_secrets(parameters)
-        word: Judgement = "not timed" if untimed else test["result"]
-        own_tests.record(folder, name, word, message, test.get("experiment", ""), test.get("seconds"))
+        judgement: Judgement = "not timed" if untimed else test["result"]
+        own_tests.record(folder, name, judgement, message, test.get("experiment", ""), test.get("seconds"))

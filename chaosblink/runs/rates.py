@@ -3,7 +3,10 @@
 A path is one kind of client, such as `login`, with a usual interval between its operations. The pace (1, 2 or 4)
 stretches all intervals on a machine with few spare cores. Beside the paths, Locust sends logins: either a few `users`
 who wait for each answer, or `people` who arrive at a fixed rate. The platform's settings, `--load` and a baseline run
-can each override the choice.
+can each override the choice. A baseline is an earlier run with which this one is compared.
+
+The path `STORE/fresh` opens a new connection for each write. The user's own paths are HTTP requests to the user's
+application. `default_load` calls `chosen`, and `run` then applies the overrides.
 """
 
 from __future__ import annotations
@@ -24,8 +27,10 @@ from chaosblink.instances import PlatformError
 from chaosblink.recording import run_facts
 from chaosblink.recording.clients import SPARSE_MS
 
-RATES, LOGIN = "rates", "login"
-"""The key in run.json, in the values and in a platform file; and the path of the logins."""
+RATES = "rates"
+"""The key in run.json, in the chart's values and in a platform file."""
+LOGIN = "login"
+"""The name of the path that logs in."""
 LOCUST = "Locust users"
 """The name of Locust's load among the rates in figures.json."""
 BUSY_SHARE = 1 / 3
@@ -43,6 +48,8 @@ THINK_S = 1.0
 USUAL_LOAD = 22.0
 """The requests a second of Locust's arriving people on two cores."""
 NO_CPU = "this machine has little CPU to spare"
+_NUMBER = r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"
+"""Matches a rate in a baseline's report, such as `200` or `12.5`."""
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
 """The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
 NOTHING_TO_LOAD = (
@@ -111,7 +118,9 @@ class Rates:
     @property
     def per_second(self) -> float:
         """The requests or probes a second that `stated` names."""
-        return self.load or self.arriving or round(sum(1000 / self.paths[path].interval_ms for path in self.loaded), 1)
+        if offered := self.load or self.arriving:
+            return offered
+        return round(sum(1000 / self.paths[path].interval_ms for path in self.loaded), 1)
 
     @property
     def _users(self) -> str:
@@ -121,28 +130,34 @@ class Rates:
         """Return these rates with a load that the user has set; PlatformError if it cannot be generated."""
         if not self.loaded:
             raise PlatformError(NOTHING_TO_LOAD)
-        if both := sorted({"users", "requests"} & self.given.keys()):
-            raise PlatformError(f"--load and `{RATES}.{both[0]}` both set the load: leave out one of them")
-        each = load / len(self.loaded)
-        own = {path: replace(self.paths[path], interval_ms=1000 / each) for path in self.loaded if path != LOGIN}
-        if each * len(own) > MOST_ON_PATHS:
+        if conflicting := sorted({"users", "requests"} & self.given.keys()):
+            raise PlatformError(f"--load and `{RATES}.{conflicting[0]}` both set the load: leave out one of them")
+        per_path = load / len(self.loaded)
+        # Locust sends the logins' part, so only the user's own paths get a new interval.
+        own = {path: replace(self.paths[path], interval_ms=1000 / per_path) for path in self.loaded if path != LOGIN}
+        if per_path * len(own) > MOST_ON_PATHS:
             raise PlatformError(f"`paths` can get at most {MOST_ON_PATHS} requests a second: choose a lower --load")
         return replace(self, load=load, capacity=capacity, paths=self.paths | own)
 
     def applied(self, paths: list[PathSpec]) -> list[PathSpec]:
         """Return the paths with this run's intervals instead of their usual ones."""
-        own = set(self.loaded) - {LOGIN} if self.load else set()
-        return [replace(one, interval_ms=one.interval_ms * self._factor(one), loaded=one.path in own) for one in paths]
+        carry_the_load = set(self.loaded) - {LOGIN} if self.load else set()
+        return [
+            replace(path, interval_ms=path.interval_ms * self._factor(path), loaded=path.path in carry_the_load)
+            for path in paths
+        ]
 
     def _factor(self, path: PathSpec) -> float:
         """Return the factor on a path's usual interval. One that checks a password is slowed as much as the logins."""
+        # A patient path, whose writes wait for their answer without a deadline, is slowed to a half at most.
         pace = min(self.pace, HALF) if path.patient else _paced(path.interval_ms, self.pace)
-        if (kind := kind_of_path(path.path)) and kind.checks_a_password:
+        kind = kind_of_path(path.path)
+        if kind and kind.checks_a_password:
             login = self.paths.get(LOGIN)
-            slowed = login.interval_ms / login.usual_ms if login else 0
-            return slowed if slowed > self.pace else pace
-        rate = self.paths.get(path.path) or self.paths.get(for_all_sets(path.path))
-        return rate.interval_ms / rate.usual_ms if rate else pace
+            login_factor = login.interval_ms / login.usual_ms if login else 0
+            return login_factor if login_factor > self.pace else pace
+        own_rate = self.paths.get(path.path) or self.paths.get(for_all_sets(path.path))
+        return own_rate.interval_ms / own_rate.usual_ms if own_rate else pace
 
     @property
     def summary(self) -> str:
@@ -184,9 +199,9 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
 
     Without `spare_cores`, the servers' machines could not be measured, so the pace is the careful one.
     """
-    stated = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
-    pace = int(stated.get("pace", HALF if spare_cores is None else pace_for(spare_cores)))
-    return _rates(costs, pace, spare_cores, stated)
+    given = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
+    fitting_pace = HALF if spare_cores is None else pace_for(spare_cores)
+    return _rates(costs, int(given.get("pace", fitting_pace)), spare_cores, given)
 
 
 def like(baseline: Mapping[str, str], own: Rates) -> Rates:
@@ -195,28 +210,29 @@ def like(baseline: Mapping[str, str], own: Rates) -> Rates:
     `baseline` has each rate in the words of its report, such as `every 200 ms`.
     """
 
-    def stated(name: str, pattern: str, usual: float) -> float:
-        """Return the number that stands for N in the baseline's words about a rate, or else `usual`."""
-        match = re.fullmatch(pattern.replace("N", r"([1-9][0-9]{0,5}(?:\.[0-9]+)?)"), baseline.get(name, ""))
-        return float(match[1]) if match else usual
+    def number_in(name: str, pattern: str, default: float) -> float:
+        match = re.fullmatch(pattern, baseline.get(name, ""))
+        return float(match[1]) if match else default
 
-    paths = {
-        path: rate
-        if _key(path) in own.given
-        else replace(rate, interval_ms=stated(path, "every N ms", rate.interval_ms))
-        for path, rate in own.paths.items()
-    }
-    pace = int(own.given.get("pace", stated("pace", "([124])", own.pace)))
+    paths = dict(own.paths)
+    for path, rate in own.paths.items():
+        if _settings_key(path) not in own.given:
+            paths[path] = replace(rate, interval_ms=number_in(path, f"every {_NUMBER} ms", rate.interval_ms))
+    pace = int(own.given.get("pace", number_in("pace", "([124])", own.pace)))
     rates = replace(own, paths=paths, pace=pace, think_s=_think_s(paths), from_baseline=True)
+
+    # In the baseline, Locust had either a number of users, or people who arrived at a rate.
     if "users" in own.given:
         return rates
-    if users := stated(LOCUST, "N", 0):
+    if users := number_in(LOCUST, _NUMBER, 0):
         return replace(rates, users=int(users), people=0.0)
-    if not (load := min(stated(LOCUST, "arriving with N requests a second", 0), MOST_LOAD)):
+    load = min(number_in(LOCUST, f"arriving with {_NUMBER} requests a second", 0), MOST_LOAD)
+    if not load:
         return rates
     if own.people:
         return replace(rates, people=load)
-    return rates.under(load) if own.loaded and "requests" not in own.given else rates
+    can_take_a_load = own.loaded and "requests" not in own.given
+    return rates.under(load) if can_take_a_load else rates
 
 
 def share_in(baseline: Mapping[str, str]) -> str | None:
@@ -228,7 +244,8 @@ def share_in(baseline: Mapping[str, str]) -> str | None:
 def read_load(text: str) -> tuple[float, bool]:
     """Return the number in a value of `--load`, and whether it is a percentage; PlatformError if it is unusable."""
     if match := re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?(%|/s)?", text):
-        number, is_share = float(match[1]), match[2] == "%"
+        number = float(match[1])
+        is_share = match[2] == "%"
         least, most = (1, 100) if is_share else (LEAST_LOAD, MOST_LOAD)
         if least <= number <= most:
             return number, is_share
@@ -246,15 +263,17 @@ def pace_for(spare_cores: float) -> int:
     return next(pace for pace, needed in SPARE_CORES.items() if spare_cores >= needed)
 
 
-def _rates(costs: Mapping[str, Cost], pace: int, spare_cores: float | None, stated: dict[str, float]) -> Rates:
+def _rates(costs: Mapping[str, Cost], pace: int, spare_cores: float | None, given: dict[str, float]) -> Rates:
+    """Return the rates at a pace. If logins are rarer than usual, Locust gets only one user."""
     paths = {}
     for path, cost in costs.items():
-        per_second = stated.get(_key(path))
+        per_second = given.get(_settings_key(path))
         interval_ms = round(1000 / per_second, 1) if per_second else _easy_interval(cost, pace)
         paths[path] = Rate(cost.usual_ms, cost.cost_ms, interval_ms)
     login = paths.get(LOGIN)
-    slowed = login.interval_ms > login.usual_ms if login else pace != FULL
-    return Rates(pace, int(stated.get("users", 1 if slowed else USERS)), _think_s(paths), paths, spare_cores, stated)
+    is_slowed = login.interval_ms > login.usual_ms if login else pace != FULL
+    users = int(given.get("users", 1 if is_slowed else USERS))
+    return Rates(pace=pace, users=users, think_s=_think_s(paths), paths=paths, spare_cores=spare_cores, given=given)
 
 
 def _think_s(paths: Mapping[str, Rate]) -> float:
@@ -267,7 +286,7 @@ def of_run(run: Path) -> Rates:
 
 
 def for_all_sets(path: str) -> str:
-    """Return `STORE/fresh` for `STORE-2/fresh`: the sets of a store share one rate."""
+    """Return `STORE/fresh` for `STORE-2/fresh`, because the replica sets of a store share one rate."""
     return f"{store_of(path).partition('-')[0]}/{kind_of(path)}"
 
 
@@ -286,7 +305,7 @@ def _easy_interval(cost: Cost, pace: int) -> float:
     return float(cost.usual_ms * factor)
 
 
-def _key(path: str) -> str:
+def _settings_key(path: str) -> str:
     """Return the key of `rates` that sets a path's rate."""
     if path == LOGIN:
         return "logins"
@@ -294,7 +313,7 @@ def _key(path: str) -> str:
 
 
 def _operations(path: str) -> str:
-    return _key(path) if path == LOGIN else f"{_key(path)} to {store_of(path)}"
+    return _settings_key(path) if path == LOGIN else f"{_settings_key(path)} to {store_of(path)}"
 
 
 def _per_second(rate: Rate) -> str:

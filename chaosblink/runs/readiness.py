@@ -1,6 +1,8 @@
 """Reads the conformance rules and the stores' sizes before a round's fault, and again once service is back.
 
-`judgement.checkers.readiness` later compares the two readings. In this module, `folder` is the round's.
+A conformance rule checks a server's live settings or state, for example that replication is synchronous. If a rule
+that held before the fault is broken afterwards, the platform is not ready for the next fault.
+`judgement.checkers.readiness` later compares the two readings. `folder` is the round's: RUN/EXPERIMENT/round-NN.
 """
 
 from __future__ import annotations
@@ -32,13 +34,15 @@ _FRESH_S = 6.0
 
 def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:
     """Return the first reading, and warn of the rules that fail before the run's first fault."""
-    latest = _read(target, stores, [], _just_read(folder.parent))
-    if any(each.status == UNKNOWN for each in latest.rules):
-        latest = _read(target, stores, [])
-    is_first_round = not any(folder.parents[1].glob(f"{ROUND_FOLDERS}/{READINESS}"))
+    latest = _read(target, stores, before=[], reused=_just_read(folder.parent))
+    if any(each.status == UNKNOWN for each in latest.rules):  # a server did not answer, so try once more
+        latest = _read(target, stores, before=[])
+    run = folder.parents[1]
+    is_first_round = not any(run.glob(f"{ROUND_FOLDERS}/{READINESS}"))
     if is_first_round:
-        for failed in (each for each in latest.rules if each.status == FAIL):
-            progress(f"warning: {failed.line()}")
+        for rule in latest.rules:
+            if rule.status == FAIL:
+                progress(f"warning: {rule.line()}")
     return latest
 
 
@@ -50,7 +54,8 @@ def record(target: Target, before: Reading, folder: Path, progress: Callable[[st
 
     def settled() -> bool:
         nonlocal latest
-        latest = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
+        after = _read(target, stores=before.sizes, before=before.rules)
+        latest = Readiness(before, after, unsettled, deletes_data)
         return not (broken_rules(latest) or rules_in_doubt(latest))
 
     if not settled():
@@ -62,7 +67,10 @@ def record(target: Target, before: Reading, folder: Path, progress: Callable[[st
 
 
 def _just_read(experiment: Path) -> list[RuleResult] | None:
-    """Return the rules as the last round has just read them. Another burst of logins would slow a small platform."""
+    """Return the rules' results from a round that has just ended, if its fault changed none of them.
+
+    Reading them again would take another burst of logins, which slows a small platform.
+    """
     for file in experiment.glob(f"round-*/{READINESS}"):
         if 0 <= time.time() - file.stat().st_mtime < _FRESH_S:
             last = readiness.read(file.parent)
@@ -71,12 +79,12 @@ def _just_read(experiment: Path) -> list[RuleResult] | None:
 
 
 def _read(
-    target: Target, stores: Collection[str], before: list[RuleResult], known: list[RuleResult] | None = None
+    target: Target, stores: Collection[str], before: list[RuleResult], reused: list[RuleResult] | None = None
 ) -> Reading:
-    """Take a reading. `before` are the rules' earlier results, and `known` ones spare us reading them again."""
+    """Take a reading. `before` are the rules' results before the fault. With `reused` results, only sizes are read."""
     with ThreadPoolExecutor() as pool:
         sizes = {store: pool.submit(size_of, target, store) for store in stores}
-        rules = known or apply_rules(target, before=before)
+        rules = reused or apply_rules(target, before=before)
         return Reading(rules, {store: each.result() for store, each in sizes.items()})
 
 
@@ -84,7 +92,8 @@ def size_of(target: Target, store: str) -> Size | None:
     """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
     kind, _, number = store.partition("-")
     servers = components.of(target, kind)
-    for instance in servers.by_set(servers.instances()).get(int(number or 1), []):
+    replica_sets = servers.by_set(servers.instances())
+    for instance in replica_sets.get(int(number or 1), []):
         with suppress(Exception):  # client libraries raise their own types; the report names the missing size
             if size := servers.size_if_leading(instance):
                 return size
@@ -94,6 +103,7 @@ def size_of(target: Target, store: str) -> Size | None:
 def _unsettled(target: Target, folder: Path) -> list[str]:
     """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
     events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
-    last = {data["component"]: data["redundant"] for data in events}
-    stores = {components.store_for(name) for name, redundant in last.items() if not redundant}
-    return [name for name in target.components() if {components.store_for(name), SERVERS} & stores]
+    last_answers = {data["component"]: data["redundant"] for data in events}
+    degraded = {components.store_for(name) for name, redundant in last_answers.items() if not redundant}
+    whole_platform = SERVERS in degraded  # some experiments wait for all servers at once
+    return [name for name in target.components() if components.store_for(name) in degraded or whole_platform]

@@ -1,4 +1,8 @@
-"""Times the return to full redundancy in a user's own experiment, whose steps need not wait for it."""
+"""Times the return to full redundancy in a user's own experiment, whose steps need not wait for it.
+
+Our built-in experiments end with a probe that does so. For a user's, a thread asks the servers instead, and notes each
+answer in the round's timeline, from which the promise about redundancy is judged.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,12 @@ def timed(target: Target, experiment: Experiment, timeline: Path, mark: Callable
     `mark(kind, **data)` adds an event to the timeline.
     """
     component = experiment.component
-    is_own = experiment.file.suffix and not experiment.storm_s
-    if not (isinstance(target, FileTarget) and is_own and component in target.parts and experiment.sees_recovery):
+    is_users_own = experiment.has_file and not experiment.storm_s  # built-in ones are generated, and have no file
+    if not (isinstance(target, FileTarget) and is_users_own and component in target.parts and experiment.sees_recovery):
         yield
         return
-    within = methods.Description(target.parts.content).settings(component, experiment.name).redundant_within
+    settings = methods.Description(target.parts.content).settings(component, experiment.name)
+    within = settings.redundant_within
     rejoin = _Rejoin(components.of(target, component), Tail(timeline), mark)
     with repeated(rejoin.look, EVERY_S, Exception, ends_within=within):  # client libraries raise their own types
         yield
@@ -46,12 +51,16 @@ class _Rejoin:
     """Asks the servers from the end of a fault until they are redundant."""
 
     def __init__(self, servers: components.Server, timeline: Tail, mark: Callable[..., None]) -> None:
-        self._servers, self._timeline, self._mark = servers, timeline, mark
+        self._servers = servers
+        self._timeline = timeline
+        self._mark = mark
         self.is_due = False
+        """Whether the last fault was undone, and the servers have not been redundant since."""
 
     def look(self) -> None:
         """Note the servers' answer in the timeline, if one is due."""
         for event in self._timeline.new_lines():
+            # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
             if event["kind"] == "fault" and event["data"].get("event") in ("bitten", "reverted"):
                 self.is_due = event["data"]["event"] == "reverted"
         if self.is_due:

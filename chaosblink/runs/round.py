@@ -1,6 +1,8 @@
 """Runs the rounds of one experiment, one after another. Each injects the experiment's fault once (`round_steps`).
 
-A round that ends before its fault, for a reason outside the platform, is a *false start* and may be started again.
+Some clients record throughout all rounds (`streams`), and the test data of all clients is removed at the end
+(`scratch`). A round that ends before its fault, for a reason outside the platform, is a *false start* and may be
+started again. *Our own trouble* is a recording process that has died, or our disk being full.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ def run_rounds(
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
-    `interlude` keeps logins going between two experiments, and `rates` replace the run's own.
+    `run` is the run's folder. `interlude` keeps logins going between two experiments. `rates` default to the run's.
 
     Raise FailedBaseline or Timeout if the platform is not ready, or FalseStart if the machine may be the cause.
     Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
@@ -45,27 +47,29 @@ def run_rounds(
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
+    # The platform's plug-in may have to prepare each round, for example by moving the victims to another node.
     prepare = partial(extras.of(target).prepare, experiment.content.get("controls", []), run / experiment.name)
-    needs_preparation = prepare()  # for example, to move the victims to another node
+    needs_preparation = prepare()  # this call prepares the first round
     if needs_preparation and interlude:
         interlude.end()  # the preparation may interrupt logins on purpose
     streams = Streams(target, run, experiment, interlude, rates)
-    first, folders = planned[0], [run / each.folder for each in planned]
+    first = planned[0]
+    folders = [run / each.folder for each in planned]
     with scratch.removed(target, streams, progress) as specs_to_clean_up, ExitStack() as running:
         # These two run after the streams have ended and added their lines to the rounds' files.
         running.callback(evidence.seal, folders)
         running.callback(evidence.write_events, folders)
         with _restarted_after_trouble(streams.lookout, run, first), false_start.noticed(folders[0] / GO_FILE):
             running.enter_context(streams)
-        for this, folder in zip(planned, folders, strict=True):
-            progress(_announcement(this, planned[-1].round, experiment))
-            with _restarted_after_trouble(streams.lookout, run, this):
-                if needs_preparation and this is not first:
+        for current, folder in zip(planned, folders, strict=True):
+            progress(_announcement(current, planned[-1].round, experiment))
+            with _restarted_after_trouble(streams.lookout, run, current):
+                if needs_preparation and current is not first:
                     streams.outside_rounds(prepare)
                 if experiment.storm_s:
-                    progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
+                    progress(storm_plan.described(target, current.seed, experiment.storm_s, current.command))
                 with health_check.attended(target, folder, weakened, progress), false_start.noticed(folder / GO_FILE):
-                    under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
+                    under_way = RoundUnderWay(target, run, experiment, current, streams, progress)
                     ledger.add(target, under_way.clients.spec)
                     specs_to_clean_up.append(under_way.clients.spec)
                     under_way.run(weakened)
@@ -73,22 +77,27 @@ def run_rounds(
 
 
 @contextmanager
-def _restarted_after_trouble(lookout: Lookout, run: Path, this: PlannedRound) -> Iterator[None]:
+def _restarted_after_trouble(lookout: Lookout, run: Path, current: PlannedRound) -> Iterator[None]:
     """Turn an error before the round's fault into FalseStart if we had trouble of our own."""
     try:
         yield
     except Exception as error:  # a full disk causes errors of any type
-        if (run / this.folder / GO_FILE).exists() or not (trouble := lookout.look(error)):
+        fault_was_released = (run / current.folder / GO_FILE).exists()
+        if fault_was_released or not (trouble := lookout.look(error)):
             raise
         wait_for_room(run)
-        remove_torn_lines(run / this.folder)
+        remove_torn_lines(run / current.folder)
         raise false_start.FalseStart(trouble["why"]) from None
 
 
-def _announcement(this: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:
+def _announcement(current: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:
     """Return the line that tells the user which round begins."""
-    turn = experiment.turn if isinstance(experiment, SinglePointExperiment) and rounds == 1 else ""
-    which = f"round {this.repeats} again" if this.repeats else turn or f"round {this.round} of {rounds}"
-    line = RoundLine(f"{this.experiment}: {which}")
-    line.planned = not this.repeats
+    if current.repeats:
+        which = f"round {current.repeats} again"
+    elif isinstance(experiment, SinglePointExperiment) and rounds == 1 and experiment.turn:
+        which = experiment.turn  # such as `server 2 of 5`
+    else:
+        which = f"round {current.round} of {rounds}"
+    line = RoundLine(f"{current.experiment}: {which}")
+    line.planned = not current.repeats  # only planned rounds advance the progress display
     return line

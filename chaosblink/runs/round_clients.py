@@ -2,7 +2,8 @@
 
 A path is one client's route to one store, such as `vault/fresh`. The paths *in focus* lead to the component under
 fault, and time its outage. The *bystanders* show that other stores go on. *Patient* paths have no deadline, and look
-for lost writes and second leaders.
+for lost writes and second leaders. The *writers* are the one child process that drives all of these for a round.
+`streams` has the clients that span all rounds of an experiment, and the run's request rates.
 """
 
 from __future__ import annotations
@@ -49,21 +50,24 @@ class RoundClients:
 
 def choose(target: Target, run: Path, experiment: Experiment, planned: PlannedRound, streams: Streams) -> RoundClients:
     """Return the writers for a round, at the run's rates."""
-    run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
+    restarts = "-again" * len(planned.false_starts)  # each start of a round writes under its own id
+    run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
     spec = workload.clients(target, run_id, run / planned.folder, [], streams.book, experiment.redis_wait)
 
-    focus = extras.of(target).focus_paths(experiment.component, experiment.takes_a_node)
-    focus = focus or workload.focus_paths(experiment.component, planned.set)
-    if experiment.component == SERVERS:
+    plugins_focus = extras.of(target).focus_paths(experiment.component, experiment.takes_a_node)
+    focus = plugins_focus or workload.focus_paths(experiment.component, planned.set)
+    if experiment.component == SERVERS:  # the fault may hit any server
         focus = workload.every_stores_paths(spec) or workload.own_paths(spec)
     bystanders = workload.bystander_paths(focus, experiment.also_used, stores.written_to(spec))
-    users_own = [path for path in workload.own_paths(spec) if path not in focus]
+    to_users_application = [path for path in workload.own_paths(spec) if path not in focus]
     patient = storm_plan.patient_paths(spec) if experiment.storm_s else workload.patient_paths(spec, focus)
 
-    def usable(paths: list[PathSpec]) -> list[PathSpec]:
+    def allowed_at_run_rates(paths: list[PathSpec]) -> list[PathSpec]:
         return streams.rates.applied(workload.allowed(spec, paths))
 
-    focus, bystanders, patient = usable(focus), usable(bystanders + users_own), usable(patient)
+    focus = allowed_at_run_rates(focus)
+    bystanders = allowed_at_run_rates(bystanders + to_users_application)
+    patient = allowed_at_run_rates(patient)
     return RoundClients(replace(spec, paths=focus + bystanders + patient), focus, bystanders, patient)
 
 
@@ -78,14 +82,15 @@ def facts(clients: RoundClients, streams: Streams) -> RoundFacts:
         offered=rates.per_second,
         locust_rate=rates.arriving if streams.with_logins else 0,
         pace=rates.pace,
-        one_set=all(name.partition("-")[2] in ("", "1") for name in clients.stores),
+        one_set=all(name.partition("-")[2] in ("", "1") for name in clients.stores),  # no `STORE-2`: one replica set
     )
 
 
 def _path_facts(clients: RoundClients, streams: Streams) -> dict[str, PathFacts]:
-    in_focus = {path.path for path in clients.focus} or {"login"}
+    """Return the interval and the deadlines of each timed path, including the logins and the user's locustfile."""
+    in_focus = {path.path for path in clients.focus} or {"login"}  # without a path in focus, logins time the outage
     logins = streams.rates.applied(workload.login_paths(clients.spec))
-    own_load = [PathSpec(OWN_LOAD, 0, workload.LOGIN_DEADLINE)] if own_locustfile() else []
+    own_load = [PathSpec(OWN_LOAD, interval_ms=0, deadline_ms=workload.LOGIN_DEADLINE)] if own_locustfile() else []
     return {
         path.path: PathFacts(
             interval_ms=path.interval_ms,

@@ -1,4 +1,10 @@
-"""Records the end of a round: what each server holds and has logged, the lost writes, and round.json."""
+"""Records the end of a round: what each server holds and has logged, the lost writes, and round.json.
+
+A round is one injection of a fault, and `folder` holds its recordings. Two groups of clients have written. Our own
+writers run for one round; some have deadlines (HISTORY) and some have none (PATIENT). The *stock clients* are ordinary
+client libraries, and run through all rounds of an experiment (`streams`). As in Jepsen, a *final read* lists the writes
+that one server holds at the end.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +37,11 @@ from chaosblink.runs.streams import Streams
 
 def read_stores(folder: Path, spec: Spec, streams: Streams, facts: RoundFacts, t0: int) -> None:
     """Record what each server of `spec` holds, and which acknowledged writes it lacks. The fault hit at `t0` (ns)."""
-    unseen = facts.get("unseen", {})  # the stores that a maintenance has moved, or that lock us out
     reads = read_all(spec)
     written = read_operations(folder / HISTORY) + read_operations(folder / PATIENT)
+    # A user's maintenance may have moved a store or changed our password. We then no longer see that store properly,
+    # and what looks like a lost write may not be one.
+    unseen = facts.get("unseen", {})
     if unseen:
         written = without_bypasses(written, unseen, t0)
         before_fault = [op for op in written if op.end < t0]
@@ -48,8 +56,10 @@ def read_stores(folder: Path, spec: Spec, streams: Streams, facts: RoundFacts, t
 
 
 def _list_lost_writes(folder: Path, written: list[Operation], reads: list[FinalRead]) -> None:
-    copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
-    if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
+    """If a server lacks acknowledged writes, list them in files for people. The verdict is computed later."""
+    store_names = {read.store for read in reads}
+    by_server = [result for store in store_names for result in durability(written, reads, store)]
+    if lost := {result.instance: result.lost for result in by_server if result.lost}:
         clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
         evidence.write_lost(folder, written, lost, clock)
 
@@ -66,7 +76,7 @@ def outcome(folder: Path, component: str, t0: int) -> RoundFacts:
     """Return the victims, the time from `t0` (ns) until the component was redundant again, and what the fault left."""
     events = read_events(folder / TIMELINE)
     faults = [event.data for event in events if event.kind == "fault"]
-    hits = [fault for fault in faults if fault.get("event") == "bitten"]
+    hits = [fault for fault in faults if fault.get("event") == "bitten"]  # the proof that a fault took effect
     answers = [event for event in events if event.kind == "redundant" and event.data["component"] == component]
     redundant_at = [answer.at for answer in answers if answer.data["redundant"] and answer.at > t0]
     return {
@@ -81,6 +91,7 @@ def write_round(
     run: Path, planned: PlannedRound, experiment: Experiment, result: RoundFacts | None = None, **more: Any
 ) -> None:
     """Write round.json: what was planned, the result, and `more` keys. If the disk is full, wait for room once."""
+    # `led` is the store whose leader matters. For a pooler, for example, it is the database behind it.
     hit = {"component": experiment.component, "led": components.store_for(experiment.component)}
     facts = cast(RoundFacts, {**asdict(planned), **hit, **(result or {}), **more})
     with_room(run, partial(round_facts.write, run / planned.folder, facts))

@@ -1,7 +1,11 @@
 """Takes one round through its steps: reach a baseline, inject the fault, wait for normal service, and read the stores.
 
-The round starts its own writers and the Chaos Toolkit. The other clients span all rounds (`streams`). Between the
-steps, it checks for *own trouble*: one of our recorders has died, or our disk is full (`own_trouble`).
+The round starts its own writers and the Chaos Toolkit, which injects the fault once we create the file `go`. The other
+clients span all rounds (`streams`). A *path* is one client's route to one store; *patient* paths have no deadline.
+The round collects its `facts` for round.json, and notes events in its timeline (`_mark`).
+
+Between the steps, the `lookout` checks for *own trouble*: one of our recorders has died, or our disk is full. Every
+wait ends early then. A *maintenance* is a round of `chaosblink watch`, in which a user's command replaces the fault.
 """
 
 from __future__ import annotations
@@ -66,11 +70,16 @@ class RoundUnderWay:
         streams: Streams,
         progress: Callable[[str], None],
     ) -> None:
-        self._target, self._experiment, self._planned = target, experiment, planned
-        self._streams, self._lookout, self._progress = streams, streams.lookout, progress
-        self._run, self._folder = run, run / planned.folder
+        self._target = target
+        self._experiment = experiment
+        self._planned = planned
+        self._streams = streams
+        self._lookout = streams.lookout
+        self._progress = progress
+        self._run = run
+        self._folder = run / planned.folder
         self._go = self._folder / GO_FILE
-        self._extras = extras.of(target)
+        self._extras = extras.of(target)  # what the platform's plug-in records besides
         self._is_maintenance = experiment.name == watched_maintenance.NAME
         self._stores_were_read = False
 
@@ -80,6 +89,7 @@ class RoundUnderWay:
         self._facts = round_clients.facts(self.clients, streams)
         self._facts |= {"machine_watched": True, "rules": round_rules.CURRENT}
 
+        # The hold keeps the fault in place until the clients are served again, or the accepted outage has passed.
         slowest_ms = max((path["interval_ms"] for path in self._facts["paths"].values()), default=0)
         promised_s = longest_bound_s(run, experiment.name, target.kind)
         bound_s = promised_s or experiment.back_within_s or Settings().back_within
@@ -95,7 +105,8 @@ class RoundUnderWay:
         try:
             self._take_steps(weakened)
         except Exception as error:  # a full disk causes errors of any type
-            if not self._go.exists() or not (trouble := self._lookout.look(error)):
+            fault_was_released = self._go.exists()
+            if not fault_was_released or not (trouble := self._lookout.look(error)):
                 raise
             self._salvage(trouble)
             raise OwnTrouble(trouble["why"]) from None
@@ -105,7 +116,7 @@ class RoundUnderWay:
         with self._extras.watching(self._experiment.component, self._folder), self._start_writers() as writers:
             # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
             with suppress(Timeout):  # `_reach_baseline` reports writers that never succeed
-                until(lambda: all(map(writers.succeeded, paths)), 3, "the writers work", 0.1)
+                until(lambda: all(map(writers.succeeded, paths)), 3, "the writers work", every=0.1)
             self._rules_before = readiness.before_fault(self._target, self.clients.stores, self._folder, self._progress)
             rejoin = rejoining.timed(self._target, self._experiment, self._folder / TIMELINE, self._mark)
             with rejoin, self._start_toolkit(weakened) as toolkit:
@@ -113,7 +124,7 @@ class RoundUnderWay:
                 fault = self._inject(toolkit)
             self._note_unseen_stores()
             self._wait_for_recovery(fault)
-            self._note_unseen_stores()  # a name may move some time after the command has ended
+            self._note_unseen_stores()  # a service may move some time after the user's command has ended
         self._lookout.check()
         self._read_servers()
         self._lookout.check()
@@ -136,8 +147,9 @@ class RoundUnderWay:
         if why := self._logins.open_sessions():
             self._mark("mark", text=f"no session before the fault: {why}")
         self._wait_for_successes(writers, self.clients.timed)
+        toolkit_is_waiting = awaited(self._go)  # the toolkit creates this file once its hypothesis holds
         steady = "the Chaos Toolkit finds the steady state"
-        until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.2)
+        until(lambda: toolkit.ended or toolkit_is_waiting.exists(), SETTLES_WITHIN, steady, every=0.2)
         round_toolkit.check_waiting(toolkit)
         self._wait_for_successes(writers, self.clients.patient)
         with suppress(FailedBaseline) if weakened else nullcontext():
@@ -162,7 +174,8 @@ class RoundUnderWay:
         """Return the timeouts of the store's failover, with which the report explains an outage."""
         try:
             servers = components.of(self._target, components.store_for(self._experiment.component))
-            return [] if servers.service.has(ENDPOINT) else [asdict(wait) for wait in servers.waits()]
+            is_managed_service = servers.service.has(ENDPOINT)
+            return [] if is_managed_service else [asdict(wait) for wait in servers.waits()]
         except Exception as error:  # client libraries raise their own types
             self._mark("mark", text=f"the failover's settings could not be read ({type(error).__name__})")
             return []
@@ -198,7 +211,8 @@ class RoundUnderWay:
                 if event["data"].get(TO_USER):
                     self._progress(event["data"]["text"])
             unserved = self._hold.tend(giving_up=partial(self._note_states, under_fault=True))
-            if not self._lookout.look() and unserved:  # to end the fault early would change its effect
+            # Own trouble is only noted here, and raised later: to end the fault early would change its effect.
+            if not self._lookout.look() and unserved:
                 self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
             return toolkit.ended
 
@@ -216,23 +230,26 @@ class RoundUnderWay:
         """After a maintenance, note the stores that have moved or locked us out, so that nothing waits for them."""
         if not self._is_maintenance:
             return
-        known = self._facts.get("unseen", {})
-        moved = {name: store for name, store in known.items() if "moved_to" in store}  # a new look may time out
+        before = self._facts.get("unseen", {})
+        # A new look may time out, so a store that had moved stays on the list.
+        moved = {name: store for name, store in before.items() if "moved_to" in store}
         unseen = moved | sight.look(self._target)
         for name, store in unseen.items():
-            if store != known.get(name):
+            if store != before.get(name):
                 self._progress(f"warning: {store['why']}")
                 self._mark("redundant", component=name, redundant=False, why=store["why"])
         self._facts["unseen"] = unseen
-        self._streams.watch.ignore([name for name, store in unseen.items() if "errors" in store])
+        locked_out_of = [name for name, store in unseen.items() if "errors" in store]
+        self._streams.watch.ignore(locked_out_of)
 
     def _wait_for_recovery(self, fault: FaultTimes) -> None:
         """Wait until every client is served as before the fault."""
         watch = self._streams.watch
         if timed_from_its_end(self._run, self._experiment.name):
-            watch.hit(fault.injecting, time.monotonic_ns())
+            recovery_counts_from = time.monotonic_ns()
         else:
-            watch.hit(fault.injecting, self._hold.ended or fault.bitten)
+            recovery_counts_from = self._hold.ended or fault.bitten
+        watch.hit(fault.injecting, recovery_counts_from)
         if self._is_maintenance and (troubles := watch.troubles()):
             self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(troubles)}")
         troubles = self._wait_for_normal_service()
@@ -256,7 +273,8 @@ class RoundUnderWay:
         """Keep recording while rare failures may still be coming. Return whether there was a reason to."""
         watch = self._streams.watch
         faults = [event for event in read_events(self._folder / TIMELINE) if event.kind == "fault"]
-        calm = watch.calm_since(max(event.at for event in faults if event.data["event"] in ("bitten", "reverted")))
+        fault_last_changed = max(event.at for event in faults if event.data["event"] in ("bitten", "reverted"))
+        calm = watch.calm_since(fault_last_changed)  # when every client had recovered once
         if not (doubts := watch.doubts(calm)):
             return False
         self._progress(f"  watching for up to {WATCH_S:g} s more: {names(doubts)}")
@@ -274,19 +292,21 @@ class RoundUnderWay:
         component = self._experiment.component
         instances = sight.to_read(self._target.instances(), self._facts.get("unseen", {}))  # a pod may be new
         spec = replace(self.clients.spec, instances=instances)
-        session_uses, self._facts["logins"] = self._logins.use_sessions()
+        session_uses, login_facts = self._logins.use_sessions()  # do the sessions from before the fault still work?
+        self._facts["logins"] = login_facts
         write_lines(self._folder / SESSIONS, session_uses)
         self._extras.record(self._experiment.name, component, spec, self._began.timestamp())
-        t0 = round_toolkit.fault_times(self._folder).bitten
-        round_end.read_stores(self._folder, spec, self._streams, self._facts, t0)
+        hit_at = round_toolkit.fault_times(self._folder).bitten
+        round_end.read_stores(self._folder, spec, self._streams, self._facts, hit_at)
         round_end.copy_logs(self._target, self._folder, self._log_ends)
         if detects_s := detects_in_s(self._folder, component):
             self._facts["detects_in_ms"] = 1000 * detects_s
         self._facts |= health_check.not_back(self._target, self._folder)
-        self._facts |= round_end.outcome(self._folder, component, t0)
+        self._facts |= round_end.outcome(self._folder, component, hit_at)
         self._stores_were_read = True
 
     def _compare_rules(self) -> None:
+        """Read the conformance rules again, and store their results beside those from before the fault."""
         with_room(self._run, partial(readiness.record, self._target, self._rules_before, self._folder, self._progress))
 
     def _salvage(self, trouble: Trouble) -> None:

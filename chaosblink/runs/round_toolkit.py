@@ -1,7 +1,7 @@
 """Runs a round's experiment in the Chaos Toolkit, which injects the fault and undoes it.
 
-The toolkit starts before the clients are ready, because its imports take seconds of CPU. Our control then delays the
-experiment's method until the run creates the file GO_FILE in the round's folder.
+A round is one injection of the fault. The toolkit starts before our clients are ready, because its imports take seconds
+of CPU. Our control then delays the experiment's method until the run creates the file GO_FILE in the round's folder.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
     With `weakened`, the steady state is not checked before the fault. The checkers judge a deviation from it.
     """
     environment = {
-        **for_commands(),
+        **for_commands(),  # variables of the user's shell, for the experiment's own commands
         GO: str(folder / GO_FILE),
         "CHAOSBLINK_PLATFORM": platform,
         "CHAOSBLINK_ROUND": str(folder),
         "CHAOSBLINK_SEED": str(planned.seed),
-        "CHAOSBLINK_SET": str(planned.set),
+        "CHAOSBLINK_SET": str(planned.set),  # the replica set to hit, if the store has several
     }
     command = [sys.executable, "-m", "chaostoolkit", "--no-version-check"]
     command += ["--settings", os.devnull]  # the user's settings may send notifications
@@ -56,7 +56,8 @@ def start(platform: str, experiment: Experiment, planned: PlannedRound, folder: 
 def check_waiting(toolkit: ChildProcess) -> None:
     """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
     if toolkit.ended:
-        reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition(NOTHING_DONE)[2]
+        error = what_went_wrong(toolkit.log.read_text(errors="replace"))
+        reason = error.rpartition(NOTHING_DONE)[2]  # our own message below already says that nothing was done
         raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
 
 

@@ -1,4 +1,8 @@
-"""Makes a verdict of each conformance rule, so that a broken rule fails a run like a broken promise."""
+"""Makes a verdict of each conformance rule, so that a broken rule fails a run like a broken promise.
+
+A rule checks the servers' live settings without a fault, for example that replication is synchronous. A verdict is one
+line of the report. A run with a platform file calls `read` before its first fault, and `store` after its last.
+"""
 
 from __future__ import annotations
 
@@ -25,22 +29,26 @@ _WORDS: dict[str, Judgement] = {PASS: "pass", FAIL: "fail", UNKNOWN: "unknown"}
 
 
 def are_wanted() -> bool:
-    """Return False if a test with its own assertions has started this run, or its Job was told to leave them out."""
-    return not (PYTEST in os.environ or (in_pod() and (MOUNTED / "values" / WITHOUT_RULES).exists()))
+    """Return whether this run applies the rules."""
+    if PYTEST in os.environ:  # a test has started it, and makes its own assertions
+        return False
+    job_was_told_not_to = in_pod() and (MOUNTED / "values" / WITHOUT_RULES).exists()
+    return not job_was_told_not_to
 
 
 def read(target: Target, progress: Callable[[str], None]) -> list[RuleResult]:
     """Apply the rules until none fails the run or the time is up, and return the last results."""
     results = apply_rules(target)
 
-    def hold() -> bool:
-        results[:] = apply_rules(target)
+    def all_hold() -> bool:
+        nonlocal results
+        results = apply_rules(target)
         return not failing(results)
 
     if awaited := failing(results):
         progress(f"waiting up to {SETTLES_WITHIN_S:g} s for these rules to hold: {names(awaited)}")
         with suppress(Timeout):
-            until(hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
+            until(all_hold, SETTLES_WITHIN_S, "the rules hold", every=3.0)
     if still_failing := failing(results):
         progress(
             f"the run will fail because of {names(still_failing)}; to accept a rule, give a reason in `{RULES_OFF}`"
@@ -61,10 +69,14 @@ def store(results: list[RuleResult], command: str, run: Path) -> None:
 
 def verdict(result: RuleResult, command: str) -> Verdict:
     """Return the verdict on a rule. One that is turned off, or that our account may not check, is not run."""
-    fixed_reasons = {PASS: "", OFF: f"turned off: {result.why}"}
-    why = fixed_reasons.get(result.status, result.line().removeprefix(f"{result.component}: "))
+    if result.status == PASS:
+        why = ""
+    elif result.status == OFF:
+        why = f"turned off: {result.why}"
+    else:
+        why = result.line().removeprefix(f"{result.component}: ")
     return Verdict(
-        experiment=SUITES,
+        experiment=SUITES,  # the name for verdicts that belong to no experiment
         promise=result.rule,
         sentence=result.title,
         component=result.component,

@@ -2,7 +2,10 @@
 
 `on` is the entry point of `chaosblink run`, and adds the second run of `--confirm`. A `Session` is one run. It runs
 each experiment's rounds, and repeats those that say nothing about the platform: a false start, which ends before its
-fault, and a round that our own trouble or a slow machine has spoilt.
+fault, and a round that a slow machine or *our own trouble* (a dead recorder or a full disk) has spoilt.
+
+A round is one injection of an experiment's fault. A promise is a limit that the rounds must keep, and gets a verdict.
+`earlier` names the runs with which the report compares this one, such as the `--baseline`.
 """
 
 from __future__ import annotations
@@ -16,9 +19,7 @@ from pathlib import Path
 from typing import Any
 
 import click
-import msgspec
 
-from chaosblink.clients.locust import USERS
 from chaosblink.experiments import plan, resolver, single_points
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
@@ -41,12 +42,12 @@ from chaosblink.recording.verdicts import Verdict
 from chaosblink.report import highest_load, outcome_words
 from chaosblink.report.overview import scope, summary
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import capacity, default_load, for_pytest, health_check, load_search, rates, run_folder
+from chaosblink.runs import for_pytest, health_check, load_search, rates, run_folder, run_rates
 from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.own_trouble import OwnTrouble, wait_for_room, with_room
 from chaosblink.runs.round import run_rounds
 from chaosblink.runs.round_end import write_round
-from chaosblink.runs.streams import Interlude, own_locustfile
+from chaosblink.runs.streams import Interlude
 from chaosblink.runs.watch import FailedBaseline
 from chaosblink.system import plugins
 from chaosblink.waiting import Timeout
@@ -71,13 +72,15 @@ def check_options(options: Options, earlier: Earlier) -> None:
 
 def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
     """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
-    if any(map(highest_load.is_in, folders)):
+    is_load_search = any(map(highest_load.is_in, folders))
+    if is_load_search or not folders:
         return code
+    first_run = min(folders)  # another folder is the second run of `--confirm`
     for folder in folders:
-        render(folder, earlier=earlier if folder == min(folders) else replace(earlier, baseline=None))
+        render(folder, earlier=earlier if folder == first_run else replace(earlier, baseline=None))
         if compared := summary.read(folder).comparison:
             click.echo(compared)
-    return (decide(min(folders)).code if folders else 0) or code
+    return decide(first_run).code or code
 
 
 def on(
@@ -99,12 +102,15 @@ def on(
         return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
     code = _once(target, chosen, options, folder, earlier, afterwards)
-    if not options.confirm or code != BROKEN or decide(folder).grounds.known.above_ceiling:
+    if not options.confirm or code != BROKEN:
+        return code
+    if decide(folder).grounds.known.above_ceiling:  # a failure of `--known` was worse than that list accepts
         return code
     if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
-        if _once(target, again, options, reruns.second(folder), replace(earlier, baseline=None)) == 0:
+        second_code = _once(target, again, options, reruns.second(folder), replace(earlier, baseline=None))
+        if second_code == 0:
             _passed_again(folder, broken)
     return decide(folder).code
 
@@ -140,7 +146,7 @@ def _once(
     finally:
         terminal.close()
         if run_folder.begun(folder):
-            (folder / PAGE).unlink(missing_ok=True)  # of a `chaosblink report` during the run
+            (folder / PAGE).unlink(missing_ok=True)  # a `chaosblink report` during the run may have written one
             with_room(folder, partial(run_folder.conclude, folder, earlier))
     return decide(folder).code
 
@@ -152,7 +158,8 @@ def _try_suites(session: Session) -> None:
         if (code := try_suite(session)) == INTERRUPTED:
             raise KeyboardInterrupt
         added = {each.result for each in own_tests.read(session.folder) if each not in before}
-        if code and not (code == BROKEN and added & {"fail", "unknown"}):
+        has_recorded_its_failure = code == BROKEN and added & {"fail", "unknown"}
+        if code and not has_recorded_its_failure:
             why = f"the suite `{name}` ended with exit code {code}"
             circumstances.fail(
                 session.folder, circumstances.RunFailure(f"{name}-tests-pass", "Your own tests pass", why)
@@ -208,20 +215,21 @@ class Session:
         progress: Progress,
         folder: Path | None,
     ) -> None:
-        self._target, self._weakened, self._progress = target, options.weakened, progress
-        self._strict, self._slow_machine = options.strict, options.slow_machine
+        self._target = target
+        self._options = options
+        self._progress = progress
         self._chosen = {each.name: each for each in single_points.numbered(plan.ordered(chosen, options.seed))}
         resolved = resolver.on(target, chosen, options)
-        self._not_run, possible = resolved.refusals, resolved.possible
+        self._not_run = resolved.refusals
+        possible = resolved.possible
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
         self._interlude = Interlude()
         self._failed_baseline_in = ""
         """The experiment whose platform was unhealthy even before its fault. Later experiments are not started."""
-        self._seed = options.seed
         recorded_options = _recorded_options(options, folder, [*self._chosen], [each.name for each in possible])
         loses_a_node = any(each.takes_a_node for each in possible)
-        self._rates = _rates(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
+        self._rates = run_rates.choose(target, folder, progress, options, loses_a_node) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
         offered = {scope.OFFERED: resolver.count_offered(target, chosen)}
         self.folder = run_folder.create(target, recorded_options, folder=folder, facts=load | offered)
@@ -264,14 +272,16 @@ class Session:
 
     def _judge(self, name: str) -> tuple[list[Verdict], dict[int, attempts.Cause]]:
         """Return an experiment's verdicts so far, and the planned rounds that need another attempt."""
-        recorded, promised = read_run(self.folder, only=name), promises.of_run(self.folder)
+        recorded = read_run(self.folder, only=name)
+        promised = promises.of_run(self.folder)
         checked = verdicts.check_rounds(recorded, recorded.experiments[0], promised)
         judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promised, checked)
-        return judged, attempts.due(checked, self._strict, self._slow_machine)
+        return judged, attempts.due(checked, self._options.strict, self._options.slow_machine)
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> list[Verdict]:
         """Run the rounds, repeat each up to twice if it needs another attempt, and return the verdicts."""
-        due, repeats_left = planned, verdicts.TIMING_REPEATS if _can_repeat(chosen) else 0
+        due = planned
+        repeats_left = verdicts.TIMING_REPEATS if _can_repeat(chosen) else 0
         while True:
             try:
                 all_ended = self._finish(chosen, due)
@@ -282,8 +292,10 @@ class Session:
             repeated = [each for each in planned if each.round in causes]
             if not (all_ended and repeated and repeats_left):
                 return judged
-            last, due, repeats_left = due[-1].round, [], repeats_left - 1
-            for number, each in enumerate(repeated, last + 1):
+            repeats_left -= 1
+            next_number = due[-1].round + 1
+            due = []
+            for number, each in enumerate(repeated, next_number):
                 self._progress(f"{chosen.name}: round {each.round} is repeated, because {causes[each.round]}")
                 due.append(replace(plan.repeat(each, number), retimes=causes[each.round] is attempts.Cause.UNTIMED))
 
@@ -291,9 +303,8 @@ class Session:
         """Run the rounds and return whether all ended. New clients start after a false start or our own trouble."""
         wait_for_room(self.folder)
         try:
-            run_rounds(
-                self._target, self.folder, chosen, due, self._weakened, self._progress, self._interlude, self._rates
-            )
+            weakened = self._options.weakened
+            run_rounds(self._target, self.folder, chosen, due, weakened, self._progress, self._interlude, self._rates)
         except (Timeout, PlatformError) as error:
             unfinished = [each for each in due if not self._has_ended(each)]
             if isinstance(error, OwnTrouble):
@@ -319,18 +330,15 @@ class Session:
     def _stop(self, cause: str) -> None:
         """End the load and drop the remaining rounds from the plan. Finished rounds keep their verdicts."""
         self._interlude.end()
-        fewer = (
-            f"leave out the optional parts ({option})"
-            if (option := self._target.lighter())
-            else "leave out parts of the platform"
-        )
+        option = self._target.lighter()
+        fewer = f"leave out the optional parts ({option})" if option else "leave out parts of the platform"
         why = f"{cause}; {fewer}, end other programs, or use a faster machine"
         self._progress(f"The run stops, because {why}.")
         planned = self._plan
         self._plan = [each for each in planned if self._has_ended(each) or each.experiment in self._recordings]
         begun = {each.experiment for each in self._plan}
         self._not_run = {each.experiment: _STOPPED for each in planned if each.experiment not in begun} | self._not_run
-        plan.write(self._plan, self._seed, self.folder, self._not_run, why)
+        plan.write(self._plan, self._options.seed, self.folder, self._not_run, stopped=why)
 
     def _interrupted(self, due: list[PlannedRound]) -> None:
         """Set an unfinished repeat aside, so that the planned rounds are still judged."""
@@ -348,7 +356,8 @@ class Session:
         folder.mkdir(parents=True, exist_ok=True)
         write_round(self.folder, ended, chosen, health_check.not_begun(self._target, folder), ended_early=why)
         events = read_events(folder / TIMELINE)
-        if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
+        fault_took_effect = any(event.data.get("event") == "bitten" for event in events)
+        if ended.repeats and not fault_took_effect:
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
 
@@ -368,25 +377,3 @@ def _recorded_options(options: Options, folder: Path | None, chosen: list[str], 
 def _can_repeat(chosen: Experiment) -> bool:
     """Return whether a round may run again. A storm lasts as long as the user asked, and a test's block runs once."""
     return chosen.sees_recovery and not chosen.storm_s and for_pytest.BLOCK not in os.environ
-
-
-def _rates(
-    target: Target, folder: Path | None, progress: Progress, options: Options, loses_a_node: bool
-) -> rates.Rates:
-    """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
-    if folder and folder.name.endswith(reruns.AGAIN):
-        return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
-    chosen, load = default_load.of(target, loses_a_node), options.load
-    if options.baseline_rates:
-        baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
-        chosen, load = rates.like(baseline, chosen), load or rates.share_in(baseline)
-    if load is not None:
-        number, is_share = rates.read_load(load)
-        measured_capacity = capacity.measured(target, progress) if is_share else None
-        chosen = chosen.under(
-            rates.share_of(measured_capacity, number) if measured_capacity else number, measured_capacity
-        )
-    progress(chosen.summary)
-    if load is not None and own_locustfile():
-        progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
-    return chosen

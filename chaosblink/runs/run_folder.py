@@ -1,4 +1,7 @@
-"""Creates the folder of a run, and writes the report into it at the end."""
+"""Creates the folder of a run, with run.json in it, and writes the report into it at the end.
+
+Runs are kept in reports/runs. For a cluster, the run happens in a pod, whose folder is downloaded afterwards.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +47,10 @@ _VERDICT_FILE = "CHAOSBLINK_VERDICT_FILE"
 FIRST_RUN = "chaosblink.first_run"
 """The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
+_UP_TO_THE_VALUE = re.compile(r"(?s)^((?:--[\w-]+=)?[^=]*=).*")
+"""Group 1 is all before the value in `NAME=VALUE` or `--option=NAME=VALUE`."""
+_HIDDEN_VALUE = re.compile(r"(?<==)\.\.\.\Z")
+"""Matches the dots in `NAME=...`."""
 
 
 def parent() -> Path:
@@ -81,18 +88,23 @@ def place(suffix: str) -> Path:
     Its name ends with `suffix`, such as `local` or `local-conformance`. A number follows if another run took that name
     in the same second.
     """
-    runs, named = parent(), f"{datetime.datetime.now():%Y%m%d-%H%M%S}"
-    if names.in_pod():
-        return runs / (os.environ.get("CHAOSBLINK_RUN") or f"{named}-kubernetes")
+    runs = parent()
+    now = f"{datetime.datetime.now():%Y%m%d-%H%M%S}"
+    if names.in_pod():  # the command that started our Job has chosen the name, and `create` makes the folder
+        return runs / (os.environ.get("CHAOSBLINK_RUN") or f"{now}-kubernetes")
     try:
         runs.mkdir(parents=True, exist_ok=True)
-        ends = itertools.chain([""], (f"-{number}" for number in itertools.count(2)))
-        return next(filter(_claimed, (runs / f"{named}-{suffix}{end}" for end in ends)))
+        folder = runs / f"{now}-{suffix}"
+        numbers = itertools.count(2)
+        while not _claimed(folder):
+            folder = runs / f"{now}-{suffix}-{next(numbers)}"
+        return folder
     except OSError as error:
         raise text_files.unwritten(runs, error) from None
 
 
 def _claimed(folder: Path) -> bool:
+    """Create the folder; return False if it exists already."""
     try:
         folder.mkdir()
     except FileExistsError:
@@ -130,6 +142,7 @@ def create(
         "subject": subject.current(),
         "commit": commit(),
         "command": _command(sys.argv),
+        # The optional files that this run records. A platform that has the two exceptions adds them in its facts.
         "records": [name for name in ADDED if name not in (CACHE_USE, FORM_LOGINS)],
         "options": options,
         "seed": options["seed"],
@@ -138,7 +151,7 @@ def create(
         "stand_ins": {},
         "words": {},
         "machine": _machine(),
-        **target.facts(),
+        **target.facts(),  # may replace any of the above, especially the empty ones
     }
     content["versions"] = versions or content["versions"]
     run_facts.write(run, cast(RunFacts, content | (facts or {})))
@@ -154,15 +167,18 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     if context := click.get_current_context(silent=True):
         context.meta.setdefault(FIRST_RUN, folder)
     page = folder / PAGE
-    if is_new := not page.exists():
-        evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")  # rounds do their own
+    is_new = not page.exists()
+    if is_new:
+        # The rounds have already removed the secrets from their recordings, which are the .jsonl files.
+        evidence.remove_secrets(file for file in folder.rglob("*") if file.suffix != ".jsonl")
         page = publish(folder, earlier)
-    if os.environ.get(SUMMARY_FOLLOWS):
+    if os.environ.get(SUMMARY_FOLLOWS):  # our caller adds further results, and then prints them all
         return
     if is_new:
         print_table(folder)
     click.echo(f"report: {page}")
-    if os.environ.get(_VERDICT_FILE) and not folder.name.endswith(AGAIN):  # a second run does not change the verdict
+    is_confirming_run = folder.name.endswith(AGAIN)  # the second run of `--confirm` does not change the verdict
+    if os.environ.get(_VERDICT_FILE) and not is_confirming_run:
         leave_verdict(decide(folder).word, page)
 
 
@@ -176,10 +192,12 @@ def _command(arguments: list[str]) -> str:
     """Return the command that started this process, without the values that may be secrets."""
     program = Path(arguments[0])
     words = [program.parent.name if program.name == "__main__.py" else program.name]
-    for before, word in itertools.pairwise(arguments):
-        secret = before == "--var" or word.startswith("--var=") or SECRET_ARGUMENT.search(word)
-        shown = re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word
-        words.append("...".join(map(redacted, re.split(r"(?<==)\.\.\.\Z", shown))))
+    for previous, word in itertools.pairwise(arguments):
+        may_be_secret = previous == "--var" or word.startswith("--var=") or SECRET_ARGUMENT.search(word)
+        shown = _UP_TO_THE_VALUE.sub(r"\1...", word) if may_be_secret else word
+        # `redacted` removes other secrets, such as a URL's password. It must not take our dots for one.
+        pieces = _HIDDEN_VALUE.split(shown)
+        words.append("...".join(map(redacted, pieces)))
     return shlex.join(words)
 
 
@@ -197,7 +215,8 @@ def _client_libraries() -> dict[str, str]:
     """Return the versions of the libraries for HTTP and for every store that is installed."""
     from chaosblink.clients import stores
 
-    libraries, versions = set(_HTTP_LIBRARIES), {}
+    libraries = set(_HTTP_LIBRARIES)
+    versions = {}
     for name in stores.names():
         with contextlib.suppress(PlatformError):  # a broken store must not stop the runs on others
             libraries.update((stores.kind(name) or stores.Store).libraries)

@@ -2,6 +2,9 @@
 
 `ledger` has a note about all such data, also that of a killed run. Removal needs a leader, so it is retried while the
 store recovers. This module also renews the credentials that the clean-up will need.
+
+A `Spec` holds the settings of one client process. Each round has its own writers, and `streams` has the clients that
+span all rounds of an experiment. A store is *unseen* if a user's maintenance has moved it or changed our password.
 """
 
 from __future__ import annotations
@@ -57,15 +60,30 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
         within = CLEAN_WITHIN_S
         raise
     finally:
-        if streams.spec:
-            with undisturbed():
-                unseen, specs = _unseen(written), [*written, streams.spec]
-                left = _remove_moved(target, specs, unseen)
-                left += remove(target, [], within=0) if unseen else remove(target, specs, within)
-                advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(streams.spec))
-                _report(Path(streams.spec.folder).parents[1], advised, progress)
-            if left and written and round_facts.exists(last_round := Path(written[-1].folder)):
-                round_facts.update(last_round, {"residue": round_facts.read(last_round).get("residue", []) + left})
+        if streams.spec:  # otherwise no client was ever started
+            _clean_up(target, written, streams.spec, within, progress)
+
+
+def _clean_up(
+    target: Target, of_rounds: list[Spec], of_streams: Spec, within: float, progress: Callable[[str], None]
+) -> None:
+    """Remove an experiment's data and end its sessions. Ctrl-C has to wait for that."""
+    with undisturbed():
+        unseen = _unseen(of_rounds)
+        specs = [*of_rounds, of_streams]
+        left = _remove_moved(target, specs, unseen)
+        if unseen:  # waiting would not help, so try once what the ledger still lists
+            left += remove(target, [], within=0)
+        else:
+            left += remove(target, specs, within)
+        advised = [f"{line}; {NEXT_STEP}" for line in left] + _end_sessions(logins_of(of_streams))
+        run = Path(of_streams.folder).parents[1]
+        _report(run, advised, progress)
+    if left and of_rounds:
+        last_round = Path(of_rounds[-1].folder)
+        if round_facts.exists(last_round):
+            residue = round_facts.read(last_round).get("residue", [])
+            round_facts.update(last_round, {"residue": residue + left})
 
 
 def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
@@ -86,13 +104,17 @@ def _unseen(written: list[Spec]) -> dict[str, Unseen]:
 def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, Unseen]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
     left: dict[str, None] = {}
-    for leader in sight.to_read([], unseen):
+    new_leaders = sight.to_read([], unseen)
+    for leader in new_leaders:
         servers = components.of(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
-        for note in (note for spec in written for note in ledger.notes_of(target, spec) if note.kind == servers.name):
+        # If the file's servers follow the new leader, the removal reaches them too. Otherwise the note must stay.
+        old_servers_follow = any(roles) and servers.leading not in roles
+        notes = (note for spec in written for note in ledger.notes_of(target, spec) if note.kind == servers.name)
+        for note in notes:
             try:
                 _clean_at(target, note, leader)
-                if any(roles) and servers.leading not in roles:  # the listed servers follow the new one
+                if old_servers_follow:
                     ledger.strike(target, note)
             except Exception as error:  # client libraries raise their own types
                 left[f"{described(note)} on {leader.name} ({one_line(error)})"] = None
@@ -148,8 +170,10 @@ def elsewhere(note: Note) -> str:
 def _clean(target: Target, due: list[Note]) -> None:
     """Remove the data of one store, and take each note off the list when it is done."""
     servers = components.of(target, due[0].kind)
-    leaders = [each for each in servers.instances() if servers.role(each) == (servers.leading or "active")]
-    if len(leaders) != 1 and not (leaders and servers.all_write):
+    leading_role = servers.leading or "active"  # in a store without a leader, every working server is `active`
+    leaders = [each for each in servers.instances() if servers.role(each) == leading_role]
+    can_write = len(leaders) == 1 or (leaders and servers.all_write)
+    if not can_write:
         raise PlatformError(f"{len(leaders)} servers say that they lead")
     for note in list(due):
         _clean_at(target, note, leaders[0])
@@ -158,22 +182,24 @@ def _clean(target: Target, due: list[Note]) -> None:
 
 
 def _clean_at(target: Target, note: Note, leader: Instance) -> None:
-    spec = workload.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
+    paths = [PathSpec(path, interval_ms=0, deadline_ms=0) for path in note.paths]  # only their names matter
+    spec = workload.clients(target, note.run, target.state, paths)
     stores.of(spec, note.store).clean(leader)
 
 
 @contextmanager
 def renewed(target: Target) -> Iterator[None]:
     """Keep renewing the stores' credentials during the block, so that they are still valid for the clean-up."""
-    done: set[str] = set()
+    need_no_renewal: set[str] = set()
     target.services()  # reads the accounts once, before two threads use them
 
     def renew() -> None:
         spec = workload.clients(target, "renewal", target.state, [])
-        for name in set(stores.written_to(spec)) - done:
+        for name in set(stores.written_to(spec)) - need_no_renewal:
             with suppress(Exception):  # the store may be under fault
-                if not stores.of(spec, name).renew_credentials():
-                    done.add(name)
+                call_again = stores.of(spec, name).renew_credentials()
+                if not call_again:
+                    need_no_renewal.add(name)
 
     with repeated(renew, TENDED_EVERY_S, Exception):
         yield
@@ -181,7 +207,9 @@ def renewed(target: Target) -> Iterator[None]:
 
 def _watch_policies(target: Target, streams: Streams, written: list[Spec]) -> None:
     """Let each store record what its own policy removes, such as evictions, so that this does not count as loss."""
-    for spec in (each for each in (*written[-1:], streams.spec) if each and Path(each.folder).exists()):
-        now = replace(spec, instances=target.instances())
-        for name in stores.written_to(now):
-            stores.of(now, name).watch_policy()
+    running_clients = (*written[-1:], streams.spec)
+    for spec in running_clients:
+        if spec and Path(spec.folder).exists():
+            up_to_date = replace(spec, instances=target.instances())
+            for name in stores.written_to(up_to_date):
+                stores.of(up_to_date, name).watch_policy()

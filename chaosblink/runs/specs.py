@@ -1,6 +1,7 @@
 """Builds the settings of the observer, and keeps the servers' addresses up to date for all child processes.
 
-The observer is the process that samples each server's role and CPU use during an experiment.
+The observer is the process that samples each server's role and CPU use during an experiment. An instance is one server,
+and `extras` is what the platform's plug-in adds. In a cluster, our agent on each node measures the pods' CPU.
 """
 
 from __future__ import annotations
@@ -27,13 +28,14 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
 
     `book` is the file of `address_book`, and `pace` is the factor by which a busy machine lengthens the intervals.
     """
-    places = {instance.name: target.whereabouts(instance) for instance in target.instances()}
+    local_processes = {instance.name: target.whereabouts(instance) for instance in target.instances()}
+    focus_is_narrow = focus and SERVERS not in focus  # SERVERS stands for the whole platform
     platform_extras = extras.of(target)
     return ObserverSpec(
         folder=str(folder),
         focus=focus,
         instances=target.instances(),
-        processes={name: Processes(**place) for name, place in places.items() if place},
+        processes={name: Processes(**processes) for name, processes in local_processes.items() if processes},
         book=book,
         agents=agents(target),
         services=target.services(),
@@ -43,7 +45,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         others_hz=1.0,
         cpu_hz=1.0 / pace,  # each sample reads every process of the machine
         run=os.getpid(),
-        background=platform_extras.background() if focus and SERVERS not in focus else [],
+        background=platform_extras.background() if focus_is_narrow else [],
         shares_cores=in_cluster(target) or target.shares_cores(),
     )
 
@@ -52,14 +54,14 @@ def agents(target: Target) -> AgentCpu | None:
     """Return the agents that measure the pods' CPU; None if the processes are on this machine."""
     if not in_cluster(target):
         return None
-    pods: dict[str, list[dict[str, str]]] = {}
+    pods_by_node: dict[str, list[dict[str, str]]] = {}
     for instance in target.instances():
         if instance.node:
-            pods.setdefault(instance.node, []).append(target.pod_reference(instance))
+            pods_by_node.setdefault(instance.node, []).append(target.pod_reference(instance))
     credentials = target.credentials()
     components = {instance.name: instance.component for instance in target.instances()}
-    addresses = {node: address for node, address in target.agent_addresses().items() if node in pods}
-    return AgentCpu(str(credentials.tls), str(credentials.token_file), addresses, pods, components)
+    addresses = {node: address for node, address in target.agent_addresses().items() if node in pods_by_node}
+    return AgentCpu(str(credentials.tls), str(credentials.token_file), addresses, pods_by_node, components)
 
 
 @contextmanager
@@ -68,17 +70,19 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
     if not extras.of(target).servers_move:
         yield ""
         return
-    path, written = folder / "instances.json", ""
+    path = folder / "instances.json"
+    written = ""
 
     def write() -> None:
         nonlocal written
-        now = json.dumps([asdict(instance) for instance in target.instances()])
-        if now != written:
-            part = path.with_suffix(".part")
-            part.write_text(now, encoding="utf-8")
-            part.replace(path)
-            written = now
+        current = json.dumps([asdict(instance) for instance in target.instances()])
+        if current != written:
+            unfinished = path.with_suffix(".part")  # a client must never read half a file
+            unfinished.write_text(current, encoding="utf-8")
+            unfinished.replace(path)
+            written = current
 
     write()
-    with repeated(write, LOOK_EVERY_S, PlatformError, OSError, ends_within=10):  # the last state stays meanwhile
+    # If a lookup fails, the clients keep the last known addresses.
+    with repeated(write, LOOK_EVERY_S, PlatformError, OSError, ends_within=10):
         yield str(path)

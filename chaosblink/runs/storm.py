@@ -1,4 +1,8 @@
-"""The Chaos Toolkit action of a storm: injects each wave of random faults, undoes it, and waits for the recovery."""
+"""The Chaos Toolkit action of a storm: injects each wave of random faults, undoes it, and waits for the recovery.
+
+A wave is up to two faults at once, in different stores (`experiments/storm_plan.py` draws them). `mark` adds an event
+to the round's timeline, from which the storm is judged.
+"""
 
 from __future__ import annotations
 
@@ -46,24 +50,37 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
 
 
 def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) -> None:
+    """Inject one wave, undo it, and wait until the platform has recovered; ActivityFailed if it does not."""
     mark("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
+    # A fault undoes itself after its time to live. In a cluster, that must outlast the kubelet's restart back-off.
     ttl = TTL_S + BACK_OFF_S if in_cluster(target) else TTL_S
     try:
         for drawn in wave.faults:
             inject(target, drawn.fault, drawn.victim, ttl, seed=wave.seed, **drawn.arguments)
         _pause(wave.held_s)
         if in_cluster(target):
-            probes.runs_again()
+            probes.runs_again()  # waits until the kubelet has restarted every killed server
     finally:
         rollback(target)
-    hit = victims_of(target)
-    dependents = [name for name in target.components() if name not in hit and store_for(name) in hit]
-    if (problem := probes.steady([*hit, *dependents], recovers_within)) is not True:
+    stormed_stores = victims_of(target)
+    dependents = [  # such as the pooler of a database
+        name for name in target.components() if name not in stormed_stores and store_for(name) in stormed_stores
+    ]
+    problem = probes.steady([*stormed_stores, *dependents], recovers_within)  # True, or what is wrong
+    if problem is not True:
         mark("mark", {"text": problem, "recovered": False})
         raise ActivityFailed(f"after wave {wave.number}: {problem}")
     mark("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})
-    login = rates.of_run(Path(os.environ[ROUND]).parents[1]).paths.get(rates.LOGIN) if ROUND in os.environ else None
-    _pause(max(CALM_S, IN_A_ROW * login.interval_ms / 1000 if login else 0))
+    _pause(max(CALM_S, _time_for_logins_s()))
+
+
+def _time_for_logins_s() -> float:
+    """Return how long our client needs for the successful logins in a row that prove a recovery; 0 if it has none."""
+    if ROUND not in os.environ:  # a plain `chaos run` has no clients
+        return 0
+    run_folder = Path(os.environ[ROUND]).parents[1]
+    login = rates.of_run(run_folder).paths.get(rates.LOGIN)
+    return IN_A_ROW * login.interval_ms / 1000 if login else 0
 
 
 def _pause(seconds: float) -> None:

@@ -1,4 +1,8 @@
-"""Shares out the recordings of the clients that span an experiment (`streams`) among the folders of its rounds."""
+"""Shares out the recordings of the clients that span an experiment (`streams`) among the folders of its rounds.
+
+Each round injects one fault, and is judged from its own folder alone. A recording is a file of JSON lines, each an
+operation or an event. APPLICATIONS is that of the *stock clients*: ordinary client libraries, which may hang for long.
+"""
 
 from __future__ import annotations
 
@@ -62,11 +66,14 @@ def share_out(streams: Path, spans: dict[Path, RoundSpan], ended: int) -> None:
         lines = sorted(_as_lines(lines_of(streams / name), start_key, end_key), key=_by_start)
         for (folder, span), next_fault in zip(spans.items(), next_faults, strict=True):
             cut = span.ended or next_fault
-            first, last = (bisect_left(lines, at, key=_by_start) for at in (span.recovered_before, cut))
-            chosen = [line for line in lines[first:last] if line.end < cut]
+            first = bisect_left(lines, span.recovered_before, key=_by_start)
+            last = bisect_left(lines, cut, key=_by_start)
+            begun_in_round = lines[first:last]
+            chosen = [line for line in begun_in_round if line.end < cut]
             if name == APPLICATIONS:
-                chosen += _hanging(lines[first:last], cut)
-            _merge(folder / (HISTORY if name == OWN_REQUESTS else name), chosen, start_key)
+                chosen += _hanging(begun_in_round, cut)
+            name_in_round = HISTORY if name == OWN_REQUESTS else name  # a user's locustfile is judged like our clients
+            _merge(folder / name_in_round, chosen, start_key)
 
 
 def add_to(file: Path, added: Iterable[dict[str, Any]]) -> None:
@@ -81,14 +88,19 @@ def lines_of(file: Path) -> Iterator[dict[str, Any]]:
 
 
 def _hanging(writes: Iterable[_Line], cut: int) -> Iterator[_Line]:
-    """Yield the stock clients' writes that hang at the cut, ended there. Their clients would seem to be silent."""
+    """Yield the writes that hang at the `cut` (ns), as if they had ended there without an answer.
+
+    If we dropped them, a hanging client would seem to have sent nothing.
+    """
     for write in writes:
-        if write.start + STOCK_PAUSE_MS * 1e6 < cut <= write.end:
+        hangs_from = write.start + STOCK_PAUSE_MS * 1e6
+        if hangs_from < cut <= write.end:
             unanswered = json.loads(write.text) | {"end": cut, "outcome": "unknown", "reason": UNANSWERED}
             yield _Line(write.start, cut, _text(unanswered))
 
 
 def _merge(file: Path, added: Iterable[_Line], start_key: str) -> None:
+    """Add lines to a recording, and keep it sorted by their starts."""
     together = sorted([*_as_lines(lines_of(file), start_key, start_key), *added], key=_by_start)
     with_room(file.parent, partial(_write, file, together))
 

@@ -2,7 +2,10 @@
 
 They are the observer of the servers' roles, the login prober, the stock clients (ordinary client libraries with their
 own pools and retries) and Locust. They span rounds so that the time between two rounds is watched too. They write into
-one folder, and at the end `stream_sharing` gives each round its part.
+one folder, and at the end `stream_sharing` gives each round its part. A round is one injection of the fault.
+
+A `Watch` follows the recordings and says whether service is normal. The `Lookout` notices our own trouble: a recorder
+that has died, or a full disk. A path is one client's route to a server. All times are ns of the monotonic clock.
 """
 
 from __future__ import annotations
@@ -51,15 +54,19 @@ class Interlude:
 
     def __init__(self) -> None:
         self._prober: ChildProcess | None = None
-        self._history, self._since = Path(), 0
+        self._history = Path()
+        self._since = 0
 
     def begin(self, prober: ChildProcess, history: Path, since: int) -> None:
         """Take over a running prober. Its logins from `since` on (ns) go to the next experiment."""
-        self._prober, self._history, self._since = prober, history, since
+        self._prober = prober
+        self._history = history
+        self._since = since
 
     def end(self) -> list[dict[str, Any]]:
         """Stop the prober, and return its logins since the last experiment ended. If it has died, none count."""
-        prober, self._prober = self._prober, None
+        prober = self._prober
+        self._prober = None
         if prober is None:
             return []
         prober.stop()
@@ -86,10 +93,12 @@ class Streams:
         interlude: Interlude | None = None,
         rates: Rates | None = None,
     ) -> None:
-        self._target, self._run, self._component = target, run, experiment.component
+        self._target = target
+        self._run = run
+        self._component = experiment.component
         self._interlude = interlude
-        earlier = len(list((run / experiment.name).glob("streams-*")))
-        self._folder = run / experiment.name / f"streams-{earlier + 1}"
+        earlier_starts = len(list((run / experiment.name).glob("streams-*")))
+        self._folder = run / experiment.name / f"streams-{earlier_starts + 1}"
         self._clients: list[ChildProcess] = []
         self._headroom = Headroom(self._folder / TIMELINE)
         self._spans: dict[Path, RoundSpan] = {}
@@ -107,7 +116,7 @@ class Streams:
         self._stock: list[Operation] = []
         """The stock clients' writes since the last round's recording began."""
         self._earlier_ids: set[str] = set()
-        """The stock clients' writes before the last round. Its reads leave them out, or they would grow with each."""
+        """The ids of their writes before that. A round's reads leave these out, or they would grow with each round."""
         self.rates = rates or of_run(run)
         self.with_logins = False
         self.lookout = Lookout(run)
@@ -135,25 +144,27 @@ class Streams:
         ended = time.monotonic_ns()
         if trouble := self.lookout.look():
             self._end_last_round(trouble["since"])
-        if self._logins and self._interlude and not error and not trouble:
+        ended_well = not error and not trouble
+        if self._logins and self._interlude and ended_well:  # the prober goes on until the next experiment
             self._interlude.begin(self._logins, self._folder / HISTORY, ended)
             self._logins = None
         self._running.close()
         share_out(self._folder, self._spans, ended)
         if self._spans and self._logins_before:
-            first, span = next(iter(self._spans.items()))
-            add_to(first / HISTORY, self._logins_before)
+            first_round, span = next(iter(self._spans.items()))
+            add_to(first_round / HISTORY, self._logins_before)
             # Those logins began before the first round's timeline, and need the machine's samples too.
             earlier = [line for line in lines_of(self._folder / TIMELINE) if line["at"] < span.recovered_before]
-            add_to(first / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
+            add_to(first_round / TIMELINE, [line for line in earlier if about_machine(Event(**line))])
 
     def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
         assert self.spec is not None
-        slowest = max((path.interval_ms / 1000 for path in (*self.spec.paths, *paths)), default=0)
-        return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
+        slowest_s = max((path.interval_ms / 1000 for path in (*self.spec.paths, *paths)), default=0)
+        # Normal service is judged by a window of FEWEST operations, and we allow for three of them.
+        return max(SETTLES_WITHIN, 3 * FEWEST * slowest_s)
 
-    def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = bool) -> list[str]:
+    def until_ready(self, writers: ChildProcess, within: float, stop: Callable[[], bool] = lambda: False) -> list[str]:
         """Wait until every client is served normally and steadily, as quickly as before the last fault, with idle CPU.
 
         Raise FailedBaseline if service does not become normal, and PlatformError if a client has died. Return any other
@@ -163,7 +174,7 @@ class Streams:
 
         def troubles() -> list[str]:
             if stop() or any(each.ended for each in clients) or self.lookout.look():
-                return []
+                return []  # ends the wait; the checks below raise any error
             return self.watch.troubles() or self._after_effects() or self._headroom.lacking(self.watch.clients())
 
         unmet = remaining_troubles(troubles, within)
@@ -185,8 +196,11 @@ class Streams:
 
     def _end_last_round(self, at: int) -> None:
         """End the last round's recording at this time (ns), unless it has an end or is spoilt."""
-        if self._spans and (last := next(reversed(self._spans))) != self._spoilt:
-            self._spans[last] = replace(self._spans[last], ended=self._spans[last].ended or at)
+        if not self._spans:
+            return
+        last = next(reversed(self._spans))
+        if last != self._spoilt and not self._spans[last].ended:
+            self._spans[last] = replace(self._spans[last], ended=at)
 
     def spoilt(self, folder: Path, injecting: int) -> None:
         """Keep all that was recorded of a round in spite of our own trouble, because it may prove a failure."""
@@ -208,9 +222,11 @@ class Streams:
         """
         assert self.spec is not None
         all_stores = [stores.of(self.spec, name) for name in stores.written_to(self.spec)]
-        paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in all_stores if store.finds_stock_writes]
+        readable = [store for store in all_stores if store.finds_stock_writes]
+        paths = [PathSpec(f"{store.name}/applications", interval_ms=0, deadline_ms=0) for store in readable]
         behind = _followers_behind(earlier)
-        servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in behind]
+        servers = servers or self._target.instances()
+        servers = [one for one in servers if (one.component, one.name) not in behind]
         began = time.monotonic_ns()
         reads = read_all(replace(self.spec, paths=paths, instances=servers))
         self._read_new_stock_writes()
@@ -247,8 +263,10 @@ class Streams:
 
     def _locust(self) -> tuple[list[str], dict[str, str]]:
         """Return the command and the environment of our own simulated users."""
-        log, rates = self._folder / LOAD, self.rates
+        log = self._folder / LOAD
+        rates = self.rates
         if rates.arriving:
+            # A user's `--load` may need several processes. The default load fits into one.
             workers = int(rates.given.get("workers", 0)) if rates.load else 1
             return locust.arriving(self._target, log, rates.arriving, workers)
         return locust.headless(self._target, log, rates.users, rates.think_s)
@@ -261,8 +279,9 @@ class Streams:
             wait_for_first_line(client, output)
 
         def wait_for_first_line(client: ChildProcess, output: str) -> None:
-            # The login prober shares the history with the writers, but has no part in its writes.
-            self._clients.append(self.lookout.add(client, *([] if client is self._logins else [output])))
+            # The login prober shares the history with the writers, but its death damages none of their writes.
+            damaged_if_it_dies = [] if client is self._logins else [output]
+            self._clients.append(self.lookout.add(client, *damaged_if_it_dies))
             file = self._folder / output
 
             def writes() -> bool:
@@ -274,11 +293,8 @@ class Streams:
         watched = [self._component, store_for(self._component)]
         observer = specs.observer(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF))
         python = [sys.executable, "-m"]
-        start(
-            "observer",
-            [*python, "chaosblink.observer", str(observer.write(self._folder / "observer.json"))],
-            TIMELINE,
-        )
+        observer_file = str(observer.write(self._folder / "observer.json"))
+        start("observer", [*python, "chaosblink.observer", observer_file], TIMELINE)
         assert self.spec is not None
         spec_file = str(self.spec.write(self._folder / "logins.json"))
         if self.with_logins:
@@ -300,15 +316,18 @@ class Streams:
 
 def own_locustfile() -> Path | None:
     """Return the locustfile that came with a platform file; None if there is none."""
-    file = Path(os.environ[DESCRIPTION]).with_name(LOCUSTFILE) if DESCRIPTION in os.environ else None
-    return file if file and file.exists() else None
+    if DESCRIPTION not in os.environ:  # this variable names our copy of the platform file
+        return None
+    file = Path(os.environ[DESCRIPTION]).with_name(LOCUSTFILE)
+    return file if file.exists() else None
 
 
 def _followers_behind(reads: Iterable[FinalRead]) -> set[tuple[str, str]]:
     """Return the component and the name of each follower that could not be read completely."""
     roles = {(read.store.partition("-")[0], read.instance): read.role for read in reads if not read.complete}
-    return {
-        (component, name)
-        for (component, name), role in roles.items()
-        if role and component in KNOWN and KNOWN[component].leading not in ("", role)
-    }
+    behind = set()
+    for (component, name), role in roles.items():
+        leading_role = KNOWN[component].leading if role and component in KNOWN else ""
+        if leading_role and role != leading_role:
+            behind.add((component, name))
+    return behind

@@ -1,6 +1,7 @@
 """The Chaos Toolkit steps of the experiments that look for a single point of failure (`experiments/single_points.py`).
 
 They take away one server of a platform file, a group, or all on one machine; wait; and record that these stayed away.
+`failing` turns our errors into the toolkit's ActivityFailed. A fault's `traits` describe it without loading its code.
 """
 
 from __future__ import annotations
@@ -33,7 +34,8 @@ def take_away(
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """
     with failing():
-        if not recording_traits.of(fault).done:
+        can_take_away = bool(recording_traits.of(fault).done)  # only such faults have this word, as in `killed`
+        if not can_take_away:
             able = [name for name, traits in recording_traits.of_engine().items() if traits.done]
             raise PlatformError(f"take_away: fault takes {', '.join(able)}, not {fault!r}")
         target = open_target()
@@ -41,17 +43,17 @@ def take_away(
         if whole_machine:
             machines = {_machine(target, each) for each in chosen}
             chosen = [each for each in target.instances() if _machine(target, each) in machines]
-    return [
-        inject_fault(fault, selector_of(batch), ttl, **recording_traits.of(fault).lasting) for batch in _batches(chosen)
-    ]
+    until_undone = recording_traits.of(fault).lasting  # arguments that keep the fault from ending by itself
+    return [inject_fault(fault, selector_of(batch), ttl, **until_undone) for batch in _batches(chosen)]
 
 
 def stays_away(seconds: float) -> float:
     """Let the open faults last this long, or as long as a store's failure detector waits; return that time."""
     with failing():
         round_folder = Path(os.environ.get(ROUND, ""))
-        detectors = [detects_in_s(round_folder, name) for name in open_target().components()]
-    seconds = max(seconds, min(max(detectors, default=0), LONGEST_FAILOVER_S))
+        detection_times_s = [detects_in_s(round_folder, name) for name in open_target().components()]
+    slowest_detection_s = min(max(detection_times_s, default=0), LONGEST_FAILOVER_S)
+    seconds = max(seconds, slowest_detection_s)
     time.sleep(seconds)
     return seconds
 
@@ -68,8 +70,13 @@ def still_away(planned_s: float) -> list[str]:
         for entry in map(journal.load, journal.open_faults(target)):
             fault = driver.of(target, entry.fault, entry.arguments)
             for victim in entry.victims:
-                (away if fault.residue([victim]) else back).add(victim.instance)
-    mark(STILL_AWAY, {"victims": (victims := sorted(away - back)), "planned_s": planned_s})
+                still_in_effect = fault.residue([victim])
+                if still_in_effect:
+                    away.add(victim.instance)
+                else:
+                    back.add(victim.instance)
+    victims = sorted(away - back)  # a pod with two servers is away only if both are
+    mark(STILL_AWAY, {"victims": victims, "planned_s": planned_s})
     return victims
 
 

@@ -1,4 +1,8 @@
-"""Tries a platform's client paths outside a round, as the search for a load needs, and removes what they wrote."""
+"""Tries our clients without a fault, as the search for a load needs, and removes what they wrote.
+
+A *path* is one client's route to a server: the login, a write to a store, or an HTTP request to the user's own
+application. The path `STORE/fresh` opens a new connection for each write. A `Spec` holds the clients' settings.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ def clients(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
     with tempfile.TemporaryDirectory() as folder:
         spec = workload.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
         spec = replace(spec, paths=connecting(spec))
-        ledger.add(target, spec)
+        ledger.add(target, spec)  # so that a later run removes the data if this one is killed
         try:
             yield spec
         finally:
@@ -48,8 +52,10 @@ def clients(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
 
 def connecting(spec: Spec) -> list[PathSpec]:
     """Return the login, the path with new connections of each kind of store, and the user's own paths."""
+    # A store with several replica sets has the names `KIND-1`, `KIND-2` and so on. The first stands for all.
     kinds = dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec))
-    fresh = [path for kind in kinds for path in workload.focus_paths(kind, 1) if kind_of(path.path) == "fresh"]
+    to_stores = [path for kind in kinds for path in workload.focus_paths(kind, 1)]
+    fresh = [path for path in to_stores if kind_of(path.path) == "fresh"]
     return [*workload.login_paths(spec), *workload.allowed(spec, fresh), *workload.own_paths(spec)]
 
 
@@ -67,11 +73,12 @@ async def is_served(spec: Spec, path: PathSpec) -> bool:
         return False
     await OneAtATime(path, client, recorder, "trial").sample()
     recorder.flush()
-    return 2 * recorder.counts[path.path]["ok"] > TRIES
+    successes = recorder.counts[path.path]["ok"]
+    return successes > TRIES / 2
 
 
 class OneAtATime(Prober):
-    """Drives a path in a closed loop, so that no operation waits for another."""
+    """A client that starts each operation when the last has ended. Its base class would use fixed intervals."""
 
     async def sample(self) -> None:
         """Record a few operations."""

@@ -91,7 +91,7 @@ def test_an_unexpected_error_is_one_line_that_names_a_file(state: Path) -> None:
 
 
 def test_without_any_writable_folder_the_details_follow_the_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*_: object) -> None:
+    def refuse(*_: object, **__: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(errors.tempfile, "mkstemp", refuse)

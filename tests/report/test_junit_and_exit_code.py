@@ -121,7 +121,7 @@ def ran(tmp_path, monkeypatch, key):
     cache = jinja2.FileSystemBytecodeCache(key.parent)
     monkeypatch.setattr(jinja2, "Environment", partial(jinja2.Environment, bytecode_cache=cache))
     monkeypatch.setattr(verdicts, "judge_experiment", judged)
-    monkeypatch.setattr(run.default_load, "of", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.run_rates.default_load, "of", lambda *_: run.rates.Rates())
     monkeypatch.setattr(run, "rollback", lambda _: [])
     monkeypatch.setattr(promises, "load", lambda *_: [*PROMISES])  # reading all of them takes long
     target = Target()

@@ -11,7 +11,7 @@ from chaosblink.history import MACHINE, Event
 from chaosblink.instances import Service
 from chaosblink.platforms import Target
 from chaosblink.report import conditions
-from chaosblink.runs import default_load, rates, run
+from chaosblink.runs import default_load, rates, run_rates
 
 STAND_IN, ZITADEL, NO_ARRIVALS = 0.45, 0.8, 0.0
 
@@ -111,7 +111,7 @@ def stated(chosen):
 
 
 def with_baseline(baseline, target, load=None):
-    return run._rates(target, None, print, Options(load=load, baseline_rates=json.dumps(stated(baseline))), False)
+    return run_rates.choose(target, None, print, Options(load=load, baseline_rates=json.dumps(stated(baseline))), False)
 
 
 @pytest.mark.parametrize("load", [None, "60"])
@@ -119,7 +119,7 @@ def with_baseline(baseline, target, load=None):
 @pytest.mark.parametrize(("then", "now"), [(8, 0.7), (0.7, 8)])
 def test_a_run_takes_the_rates_of_its_baseline(machine, then, now, deployed, load):
     machine(then)
-    baseline = run._rates(Unreachable(**deployed), None, print, Options(load=load), False)
+    baseline = run_rates.choose(Unreachable(**deployed), None, print, Options(load=load), False)
     machine(now)
     found = with_baseline(baseline, Unreachable(**deployed))
     assert (stated(found), found.arriving) == (stated(baseline), baseline.arriving)
@@ -135,7 +135,7 @@ def test_the_users_rates_win_over_those_of_the_baseline(machine):
 
 def test_a_baseline_at_a_share_of_the_capacity_gives_that_share(machine, monkeypatch):
     machine(2)
-    monkeypatch.setattr(run.capacity, "measured", lambda *_: 300.0)
+    monkeypatch.setattr(run_rates.capacity, "measured", lambda *_: 300.0)
     assert with_baseline(default_load.of(Unreachable()).under(100, 200), Unreachable()).arriving == 150
 
 

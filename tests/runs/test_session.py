@@ -54,7 +54,7 @@ class Rounds:
 def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
-    monkeypatch.setattr(run.default_load, "of", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run.run_rates.default_load, "of", lambda *_: run.rates.Rates())
     monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(attempts, "due", lambda *_: {})
     return made
@@ -161,7 +161,7 @@ def test_after_our_own_trouble_new_clients_go_on_and_the_round_is_repeated_at_mo
 
     monkeypatch.setattr(run, "run_rounds", troubled)
     monkeypatch.setattr(attempts, "due", DUE)
-    session._slow_machine = True  # which prevents only the repeats for times
+    session._options = replace(session._options, slow_machine=True)  # which prevents only the repeats for times
     judged = session.recording("edge-kill").verdicts
     assert [number for _, number in rounds.done] == [*range(1, run_in_all + 1)]
     assert any("round 4: it died" in each.why for each in judged) == (4 in spoilt)

@@ -1,0 +1,48 @@
+"""Decides how many requests a second our clients send during one run. `run` calls it before the first fault.
+
+We begin with a default that fits this machine. The rates of `--baseline`, an earlier run with which this one will be
+compared, replace it. The user's `--load` overrides both, as a number or as a share of the platform's measured capacity.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from chaosblink.clients.locust import USERS
+from chaosblink.experiments.options import Options
+from chaosblink.judgement import reruns
+from chaosblink.platforms import Target
+from chaosblink.runs import capacity, default_load, rates
+from chaosblink.runs.streams import own_locustfile
+
+Progress = Callable[[str], None]
+
+
+def choose(
+    target: Target, folder: Path | None, progress: Progress, options: Options, loses_a_node: bool
+) -> rates.Rates:
+    """Choose a run's rates. The second run of `--confirm` keeps the first's, so a failure never lightens the load.
+
+    `folder` is the run's, and `loses_a_node` says that one of its experiments breaks a whole Kubernetes node.
+    """
+    if folder and folder.name.endswith(reruns.AGAIN):
+        first_run = folder.with_name(folder.name.removesuffix(reruns.AGAIN))
+        return rates.of_run(first_run)
+    chosen = default_load.of(target, loses_a_node)
+    load = options.load
+    if options.baseline_rates:
+        baseline = msgspec.json.decode(options.baseline_rates, type=dict[str, str])
+        chosen = rates.like(baseline, chosen)
+        load = load or rates.share_in(baseline)
+    if load is not None:
+        number, is_share = rates.read_load(load)
+        measured_capacity = capacity.measured(target, progress) if is_share else None
+        per_second = rates.share_of(measured_capacity, number) if measured_capacity else number
+        chosen = chosen.under(per_second, measured_capacity)
+    progress(chosen.summary)
+    if load is not None and own_locustfile():
+        progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
+    return chosen
