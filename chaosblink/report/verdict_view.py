@@ -69,7 +69,7 @@ def folds(verdicts: Iterable[Verdict], titles: Mapping[str, str]) -> list[Fold]:
     for verdict in verdicts:
         by_component.setdefault(_component(verdict, has_experiments=bool(titles)), []).append(verdict)
     every = [_fold(component, members, titles) for component, members in by_component.items()]
-    return sorted(every, key=lambda fold: (ORDER.index(fold.verdict), fold.name))
+    return sorted(every, key=lambda fold: (ORDER.index(fold.verdict), fold.name.startswith("Conformance"), fold.name))
 
 
 def scale(verdict: Verdict) -> View | None:
