@@ -12,15 +12,15 @@ import sys
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.publish.night import evidence_of
+from chaosblink.publish.older_outages import measured_like
 from chaosblink.recording.files import HIGHEST_LOAD, PAGE, RUN, SUMMARY
 from chaosblink.recording.verdicts import FAIL, SUITES, Verdict
-from chaosblink.report import comparison_view, highest_load, outcome_words
+from chaosblink.report import comparison_answer, comparison_view, highest_load, outcome_words
 from chaosblink.report.overview import summary
 from chaosblink.report.wording import WORDS, sentence
 from chaosblink.signoff import comparison, gate
@@ -262,7 +262,8 @@ def _compare(night: Night, part: Part, result: Result) -> None:
 
 def _compare_figures(night: Night, last: Night, part: Experiments, result: Result) -> None:
     old, new = (baselines.figures(each, part.name) for each in (last, night))
-    known = decide(night.folder / part.name / REPORT).let_pass
+    report = night.folder / part.name / REPORT
+    new, known = measured_like(old, new, report), decide(report).let_pass
     compared = gate.compared(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
     if worse := [each.key for each in compared.of(comparison.WORSE)]:
@@ -277,15 +278,12 @@ def _compare_figures(night: Night, last: Night, part: Experiments, result: Resul
 
 
 def _changes(compared: comparison.Comparison) -> list[str]:
-    telling = (comparison.WORSE, comparison.BROKEN, comparison.BETTER)
-    rows = [row for row in comparison_view.rows(compared) if row["word"] in telling]
+    """Return the comparison's answer, the figures that changed, and the differences in versions and configuration."""
+    # `gate.compared` has already marked every gap that this part may not have.
+    answer = comparison_answer.answer(compared, partial=True, few_rounds=True)
     return [
-        comparison_view.sentence(compared),
-        *map(_change, rows),
+        answer.line,
+        *comparison_view.summary_lines(compared, most=None),
+        *comparison_view.notes(compared),
         *(f"{name} changed from “{old}” to “{new}”" for name, old, new in compared.differences()),
     ]
-
-
-def _change(row: dict[str, Any]) -> str:
-    figures = ": its worst round went from {old_worst} to {new_worst}" if row["old_worst"] != row["new_worst"] else ""
-    return ("{key} is {word}" + (figures or (row["why"] and ": {why}"))).format(**row)

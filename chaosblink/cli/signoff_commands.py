@@ -48,7 +48,7 @@ def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.command()
 @click.argument("old", type=FOLDER)
 @click.argument("new", type=FOLDER)
-@click.option("--all", "everything", is_flag=True, help="List every difference in versions and configuration.")
+@click.option("--all", "everything", is_flag=True, help="List every figure that varies, and every difference.")
 @click.option("--partial", is_flag=True, help="Accept that the new run has only some of the old run's experiments.")
 @_few_rounds_option
 @clear_errors
@@ -59,34 +59,41 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False, few_r
     """
     from chaosblink.judgement.verdicts import check_whole
     from chaosblink.publish.earlier import check_distinct
+    from chaosblink.publish.older_outages import measured_like
     from chaosblink.publish.snapshots import snapshot_of
-    from chaosblink.report import highest_load
-    from chaosblink.report.comparison_view import doubt, lines
+    from chaosblink.report import comparison_answer, comparison_view, highest_load
     from chaosblink.signoff import comparison
 
     if highest_load.is_in(old) or highest_load.is_in(new):
-        before, now = highest_load.read(old), highest_load.read(new)
-        said, is_worse = highest_load.compared(before, now)
-        _print(*said)
-        lighter = f"the new search survived only {now.highest:g} of {before.highest:g} requests a second; repeat it"
-        is_lighter = now.highest < comparison.LIGHTER * before.highest
-        _end_comparison(["the highest load"] if is_worse else [], lighter if is_lighter else "")
+        _compare_searches(old, new)
     check_distinct(old, new)
     check_whole(new)
-    compared = comparison.compare(snapshot_of(old), snapshot_of(new), partial)
+    baseline = snapshot_of(old)
+    compared = comparison.compare(baseline, measured_like(baseline, snapshot_of(new), new), partial)
+    answer = comparison_answer.answer(compared, partial=partial, few_rounds=few_rounds)
+    _print(*filter(None, [answer.line, answer.step]))
     if not compared.refused or everything:
-        _print(*lines(compared, everything))
-    worse = [change.key for change in compared.of(comparison.WORSE, comparison.BROKEN)]
-    limit = ", as far as so few rounds can show" if compared.of(comparison.TOO_FEW) else ""
-    _end_comparison(worse, doubt(compared, partial=partial, few_rounds=few_rounds), limit)
+        _print(*comparison_view.lines(compared, everything))
+    sys.exit(answer.exit_code)
 
 
-def _end_comparison(worse: list[str], doubt: str, limit: str = "") -> NoReturn:
-    """Print the answer as the last line, and exit with its code."""
-    from chaosblink.judgement.checkers.facts import names
+def _compare_searches(old: Path, new: Path) -> NoReturn:
+    """Compare two folders of `run --find-load`, and exit with the answer's code."""
+    from chaosblink.report import highest_load
+    from chaosblink.report.comparison_answer import CANNOT_TELL, NOT_WORSE, WORSE, ComparisonAnswer
+    from chaosblink.signoff.comparison import LIGHTER
 
-    _print(f"WORSE: {names(worse)}" if worse else f"CANNOT TELL: {doubt}" if doubt else f"NOT WORSE{limit}")
-    sys.exit(1 if worse else 2 if doubt else 0)
+    before, now = highest_load.read(old), highest_load.read(new)
+    lines, is_worse = highest_load.compared(before, now)
+    if is_worse:
+        answer = ComparisonAnswer(WORSE, "the platform copes with less than in the earlier search.")
+    elif now.highest < LIGHTER * before.highest:
+        reason = f"the new search survived only {now.highest:g} of {before.highest:g} requests a second. Repeat it."
+        answer = ComparisonAnswer(CANNOT_TELL, reason)
+    else:
+        answer = ComparisonAnswer(NOT_WORSE, "the search found nothing worse than the earlier one.")
+    _print(answer.line, *lines)
+    sys.exit(answer.exit_code)
 
 
 @click.command()

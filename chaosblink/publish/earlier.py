@@ -18,6 +18,7 @@ import click
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.deciding.outcome import decide
 from chaosblink.publish import baselines
+from chaosblink.publish.older_outages import measured_like
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances, snapshot
 from chaosblink.recording.circumstances import NOT_WORSE, RunFailure
@@ -25,7 +26,10 @@ from chaosblink.recording.files import BASELINE, FIGURES, FIRST_FIGURES, RUN, TR
 from chaosblink.recording.run_facts import ASKED_FOR, SHARDS
 from chaosblink.recording.snapshot import Snapshot, started
 from chaosblink.recording.verdicts import FAIL, NOT_TIMED
-from chaosblink.report import comparison_view
+from chaosblink.report import comparison_answer, comparison_view
+from chaosblink.report.comparison_answer import ComparisonAnswer
+from chaosblink.report.overview.summary import Summary
+from chaosblink.report.wording import WHOLE
 from chaosblink.signoff import gate as signoff_gate
 from chaosblink.signoff import signature, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare, good_rounds, rounds_against
@@ -36,7 +40,37 @@ _ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-
 
 def comparison_of(folder: Path, own: Snapshot) -> Comparison | None:
     """Compare a run with the baseline that is stored in its folder; None if it has none."""
-    return compare(snapshot.read(folder / BASELINE, Snapshot), own) if (folder / BASELINE).exists() else None
+    if not (folder / BASELINE).exists():
+        return None
+    baseline = snapshot.read(folder / BASELINE, Snapshot)
+    return compare(baseline, measured_like(baseline, own, folder))
+
+
+def answer_of(folder: Path, compared: Comparison) -> ComparisonAnswer:
+    """Return the answer for a run's report. If the comparison has failed the run, that is the answer.
+
+    A gate knows more than the two runs show: it also looks for a drift, and accepts fewer gaps.
+    """
+    own = comparison_answer.answer(compared, partial=_names_experiments(folder))
+    for failure in circumstances.read(folder).failures:
+        if failure.id == NOT_WORSE and failure.verdict == FAIL:
+            return ComparisonAnswer(comparison_answer.WORSE, failure.why)
+        if failure.id == NOT_WORSE and own.word != comparison_answer.WORSE:
+            return ComparisonAnswer(comparison_answer.CANNOT_TELL, failure.why)
+    return own
+
+
+def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAnswer) -> Summary:
+    """Add the answer and the worst changes to a run's summary. They replace the comparison's own failure there.
+
+    That failure stays only if it explains the run's verdict, and the answer does not.
+    """
+    is_broken = WHOLE[summary.verdict] == FAIL
+    broken = [
+        each for each in summary.broken if each.promise != NOT_WORSE or not (is_broken or each.why == answer.reason)
+    ]
+    changes = [*comparison_view.summary_lines(compared), *comparison_view.notes(compared)]
+    return replace(summary, comparison=answer.line, changed_figures=changes, broken=broken)
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,8 +161,8 @@ class Earlier:
         """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
         if not self.baseline:
             return
-        compared = compare(self.baseline, own)
-        if worse := comparison_view.sentence(compared) if compared.of(WORSE) else self._drift(own):
+        compared = compare(self.baseline, measured_like(self.baseline, own, folder))
+        if worse := comparison_answer.regressions(compared) if compared.of(WORSE) else self._drift(own):
             why = worse + (f" {_ACCEPT}" if self.gate else "")
             circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, verdict="fail"))
             return
@@ -138,7 +172,7 @@ class Earlier:
         with circumstances.changed(folder) as stored:
             stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, FAIL)]
         if why := self._doubt(folder, compared):
-            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, f"cannot compare: {why}", 2))
+            circumstances.fail(folder, RunFailure(NOT_WORSE, _PROMISE, why, 2))
         else:
             circumstances.clear(folder, NOT_WORSE)
 
@@ -150,15 +184,21 @@ class Earlier:
         untimed = {key for key, figure in compared.new.figures.items() if key in known and figure.verdict == NOT_TIMED}
         compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
         if self.gate:
-            return compared.obstacle and f"{compared.obstacle}. {_ACCEPT}"
-        return comparison_view.doubt(compared, partial=_names_experiments(folder), few_rounds=self.few_rounds)
+            baseline = comparison_answer.baseline_name(compared)
+            return compared.obstacle and f"this run cannot be compared with {baseline} ({compared.obstacle}). {_ACCEPT}"
+        doubt = comparison_answer.doubt(compared, partial=_names_experiments(folder), few_rounds=self.few_rounds)
+        return f"{doubt.reason} {doubt.step}" if doubt else ""
 
     def _drift(self, own: Snapshot) -> str:
         """Say what has grown worse in small steps; empty if nothing has."""
         if not self.first or not self.baseline:
             return ""
         drifted = signoff_gate.drift(self.first, self.baseline, own)
-        return f"Many small rises have added up. {comparison_view.sentence(drifted)}" if drifted.changes else ""
+        if not drifted.changes:
+            return ""
+        worst = comparison_view.rows(drifted)[0]
+        since = comparison_answer.baseline_name(drifted)
+        return f"Many small rises have added up since {since}. {worst.fault}. “{worst.sentence}”: {worst.figures}."
 
 
 def check_distinct(baseline: Path | None, run: Path) -> None:

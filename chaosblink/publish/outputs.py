@@ -20,7 +20,7 @@ import click
 
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.verdicts import verdicts_of, write_verdicts
-from chaosblink.publish.earlier import Earlier, comparison_of
+from chaosblink.publish.earlier import Earlier, answer_of, comparison_of, with_comparison
 from chaosblink.publish.snapshots import without_headline
 from chaosblink.recording import snapshot, summary_file
 from chaosblink.recording.files import FIGURES, SIGNATURE, STATEMENT, SUMMARY, SUMMARY_MARKDOWN, TREND
@@ -36,10 +36,10 @@ from chaosblink.report.page import write_page
 from chaosblink.report.rounds.figures import measure_run, measured_in_passing
 from chaosblink.report.suggestions import suggestions
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
+from chaosblink.report.trend_view import trend_view
 from chaosblink.report.verdict_view import folds
 from chaosblink.report.wording import View
 from chaosblink.signoff import trend
-from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.signature import Decision, check_unsigned, sealed
 from chaosblink.system import text_files
 
@@ -140,8 +140,10 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
 
     # 5. Write what people read.
     summary = summary_of(judged, outcome)
+    answer = None
     if compared := comparison_of(folder, figures_of_run):
-        summary = replace(summary, comparison=comparison_view.sentence(compared))
+        answer = answer_of(folder, compared)
+        summary = with_comparison(summary, compared, answer)
     summary_file.write(folder, summary)
     text_files.write_text(folder / SUMMARY_MARKDOWN, "\n".join(markdown(summary, conditions.warnings(run))) + "\n")
     return write_page(
@@ -152,9 +154,9 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         headline=headline(summary),
         missing=missing,
         compared=compared,
-        regressed=compared and compared.of(WORSE, BROKEN),
+        answer=answer,
         comparison=comparison_view,
-        trend=comparison_view.trend_view(figures_of_run, runs),
+        trend=trend_view(figures_of_run, runs),
         decision=decision,
         first=first_page.view(summary, figures_of_run, compared, decision),
     )

@@ -12,6 +12,7 @@ from statistics import median
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import superseded
 from chaosblink.judgement.not_timed import about_data
@@ -19,7 +20,7 @@ from chaosblink.judgement.verdicts import judge, verdicts_of
 from chaosblink.recording import snapshot
 from chaosblink.recording.files import FIGURES, RUN, VERDICTS, read_object
 from chaosblink.recording.recorded_run import Run, check_folder, read_run
-from chaosblink.recording.snapshot import Experiment, Figure, Snapshot
+from chaosblink.recording.snapshot import WITH_HELD, Experiment, Figure, Snapshot
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, Verdict
 from chaosblink.report import stated_load
 from chaosblink.report.conditions import commit, load, logins_through, pairs, recorded_rates, text
@@ -43,6 +44,23 @@ def without_headline(
     used = promises.of_run(run.folder)
     sampled = {promise.id for promise in used if checker(promise.checker).sampled}
     on_data = {promise.id for promise in (*used, *promises.replaced(run.folder)) if about_data(promise.checker)}
+    outages = {promise.id for promise in used if _measures_outage(promise.checker)}
+    by_today = {each.name for each in experiments if any(one.recorded.rules.held_is_down for one in each.rounds)}
+    figures = {
+        verdict.key: Figure(
+            verdict.experiment,
+            sentence(verdict),
+            verdict.unit,
+            verdict.bound,
+            verdict.verdict,
+            rounds=[*verdict.measured.rounds],
+            sampled=verdict.promise in sampled,
+            about_data=verdict.promise in on_data,
+            outage_rule=WITH_HELD if verdict.promise in outages and verdict.experiment in by_today else "",
+        )
+        for verdict in verdicts
+        if verdict.verdict != NOT_RUN
+    }
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
@@ -54,11 +72,7 @@ def without_headline(
         live_settings=_live_settings(run, experiments),
         machine=dict(pairs(run.facts.get("machine"))),
         experiments={each.name: _experiment(each, faults[each.name]) for each in experiments},
-        figures={
-            row.key: _figure(row, row.promise in sampled, row.promise in on_data)
-            for row in verdicts
-            if row.verdict != NOT_RUN
-        },
+        figures=figures,
         logins_through=logins_through(run),
         rates=load(run),
         subject=str(run.facts.get("subject") or ""),
@@ -94,9 +108,9 @@ def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[s
     return settings
 
 
-def _figure(row: Verdict, sampled: bool, on_data: bool) -> Figure:
-    rounds = [*row.measured.rounds]
-    return Figure(row.experiment, sentence(row), row.unit, row.bound, row.verdict, rounds, sampled, on_data)
+def _measures_outage(name: str) -> bool:
+    """Return whether the figure of the checker with this name depends on the definition of an outage."""
+    return checker(name).kind in (Kind.OUTAGE, Kind.RECOVERY, Kind.COMPARISON) or name == "storm_logins"
 
 
 def _experiment(experiment: ExperimentFigures, fault: FaultRow) -> Experiment:

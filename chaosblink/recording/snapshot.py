@@ -24,6 +24,8 @@ NO_VERSION = "not told"
 """What a run records for a server that does not report its version."""
 GENERATED_VALUES = ("tls.caBundle", "tls.caChecksum", "tls.certificates")
 """Values that every installation generates anew."""
+WITH_HELD, WITHOUT_HELD = "with held requests", "without held requests"
+"""The two ways to measure an outage. Releases before 0.8.0 counted only the time in which requests failed."""
 Stored = TypeVar("Stored")
 
 
@@ -40,6 +42,13 @@ class Figure:
     """The value in each round, or None if it was not measured. A test has no rounds."""
     sampled: bool
     about_data: bool = False
+    outage_rule: str = ""
+    """WITH_HELD for an outage by today's rule, and WITHOUT_HELD if it was measured again to match an old baseline."""
+
+    @property
+    def counts_held(self) -> bool:
+        """Whether it is an outage that includes held requests."""
+        return self.outage_rule == WITH_HELD
 
     @property
     def known(self) -> list[float]:

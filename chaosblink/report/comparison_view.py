@@ -1,20 +1,20 @@
-"""Words a comparison of two runs for the page and the terminal, and lays out the small charts of the trend.
+"""Words the figures that differ between two runs, worst first, for the page, the terminal and summary.md.
 
-`signoff.comparison` has already given each promise a word, such as `worse` or `too few rounds`. A `Figure` is one
-promise's value in every round of a run. The trend shows each promise over the last runs.
+`signoff.comparison` has already given each figure a word, such as `worse` or `too few rounds`. A `Figure` is one
+promise's value in every round of one experiment. `comparison_answer` words the answer that stands above these rows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from itertools import groupby
 from statistics import median
 
-from chaosblink.judgement.checkers.facts import names
-from chaosblink.recording.snapshot import Figure, Snapshot, started
-from chaosblink.recording.verdicts import FAIL, PASS
-from chaosblink.report.conditions import moment
-from chaosblink.report.wording import NO_FIGURE, View, amount, counted
+from chaosblink.judgement.checkers.facts import names, seconds
+from chaosblink.recording.snapshot import WITHOUT_HELD, Figure
+from chaosblink.recording.verdicts import FAIL, SUITES
+from chaosblink.report.wording import NO_FIGURE, amount, counted
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,
@@ -26,230 +26,194 @@ from chaosblink.signoff.comparison import (
     WORSE,
     Change,
     Comparison,
-    good_rounds,
 )
 from chaosblink.signoff.rank_test import ALPHA
 from chaosblink.signoff.slowdown import LEAST_MS, LEAST_SHARE
-from chaosblink.signoff.trend import Entry
-from chaosblink.system.subject import shortened
 
-WIDTH, HEIGHT, MARGIN = 240, 56, 5
-"""Of a trend chart, in SVG units."""
-HIGHER = "higher in every round"
-LISTED = 25
-"""The most differences that a terminal shows without `--all`."""
-
-
-def sentence(compared: Comparison) -> str:
-    """Say in one sentence what is worse, better, new or not run, and how many rounds the test needs."""
-    later = started(compared.old.wall) > started(compared.new.wall) > 0
-    which = "later" if later else "signed" if compared.old.signed_by else "earlier"
-    old = f"the {which} run of {moment(compared.old.wall)}"
-    if compared.refused:
-        return f"Not compared with {old}: {compared.refused}."
-    parts: list[str] = []
-    for word in (WORSE, BROKEN, UNCLEAR, BETTER, NEW, NOT_RUN):
-        if changes := compared.of(word):
-            how_many = len(changes) if parts else counted(len(changes), "promise")
-            example = "" if parts else _example(changes)
-            if word == NEW and (broken := sum(bool(each.new and each.new.verdict == FAIL) for each in changes)):
-                example = f"{broken} broken"
-            parts.append(f"{how_many} {word} ({example})" if example else f"{how_many} {word}")
-    if few := len(compared.of(TOO_FEW)):
-        higher = [change for change in compared.of(TOO_FEW) if change.suspect]
-        example = f", {_example(higher)}" if higher and not compared.of(WORSE, BROKEN, UNCLEAR, BETTER) else ""
-        hint = f" ({len(higher)} {HIGHER}{example})" if higher else ""
-        same = all(each.old and each.new and each.old.verdict == each.new.verdict for each in compared.changes)
-        parts += ["the same verdicts"] if same and not parts else []
-        parts.append(f"too few rounds to compare {counted(few, 'figure')}{hint}")
-    elif not compared.of(WORSE, BROKEN, UNCLEAR):
-        parts.append("nothing found worse" if parts else SAME)
-    power = f"; ruling out a slowdown takes at least {compared.needed} rounds in each run" if compared.tested else ""
-    rates = f"; {compared.other_rates}" if compared.other_rates else ""
-    return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}{rates}."
+SUSPECT = "suspect"
+"""The word for a figure that has too few rounds, although each new one is above every old one."""
+_ABOUT_HELD = "These outages count only failed requests, because the baseline did not count held ones."
+_ABOUT_SUSPECTS = "A suspect figure is higher in every round. With so few rounds, that may be chance."
+_NOTABLE = (BROKEN, WORSE, SUSPECT, UNCLEAR, BETTER)
+"""The words of the rows that a summary shows, worst first."""
+_ORDER = (*_NOTABLE, NEW, NOT_RUN, TOO_FEW, SAME)
+_IN_SUMMARY = 3
+"""The most rows that a run's summary shows."""
+_DIFFERENCES = 25
+"""The most differences that `compare` shows without `--all`."""
 
 
-def doubt(compared: Comparison, *, partial: bool, few_rounds: bool) -> str:
-    """Say why a regression may have been missed, and what to do; empty if it would have shown.
+@dataclass(frozen=True, slots=True)
+class ChangeRow:
+    """One change in words. A cell without a figure is empty."""
 
-    `partial` accepts that experiments were left out, and `few_rounds` that the rank test has too few rounds.
-    """
-    if compared.obstacle:
-        step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
-        if any(change.key == "load" for change in compared.of(UNCLEAR)):
-            step = "set the baseline's load with --load or `rates`"
-        return f"{compared.obstacle}; {step}"
-    if compared.left_out and not partial:
-        step = "run those too, or accept that with `compare --partial` or by naming the run's experiments"
-        return f"the new run lacks {', '.join(compared.left_out)}; {step}"
-    if (few := compared.of(TOO_FEW)) and not few_rounds:
-        old = min(len(each.old.known) for each in few if each.old)
-        new = min(len(each.new.known) for each in few if each.new)
-        needed = max(compared.needed, good_rounds(compared.old))
-        which = "the new run" if old >= needed else "the old run" if new >= needed else "both runs"
-        step = f"repeat {which} with --rounds {needed}, or accept that with --few-rounds"
-        return f"too few rounds to rule out a slowdown ({old} before, {new} now); {step}"
-    return ""
+    word: str
+    key: str
+    fault: str
+    sentence: str
+    """The promise."""
+    why: str = ""
+    worst: str = ""
+    """The worst round of both runs, as in `3.7 s → 8.7 s`."""
+    median: str = ""
+    counted: str = ""
+    """What these two count, such as `writes`; empty for a time or a share."""
+    statistics: str = ""
+    """The result of the rank test."""
+
+    @property
+    def has_changed(self) -> bool:
+        """Whether a reader should see it without asking for all figures."""
+        return self.word not in (TOO_FEW, SAME)
+
+    @property
+    def figures(self) -> str:
+        """The worst round and, if that tells more, the median."""
+        if self.median in ("", self.worst):
+            return f"{self.worst} {self.counted}".strip()
+        return f"worst round {self.worst} {self.counted}".strip() + f", median {self.median}"
+
+    @property
+    def line(self) -> str:
+        """The whole row as one line."""
+        details = "; ".join(filter(None, [self.figures, self.why]))
+        return f"{self.word.capitalize()}: {self.fault}. “{self.sentence}”{details and ': '}{details}."
+
+
+def rows(compared: Comparison) -> list[ChangeRow]:
+    """Return each figure that was tested or has changed, worst first. An experiment of only one run is one row."""
+    in_one_run = (compared.old.judged_experiments ^ compared.new.judged_experiments) - {""}
+    by_key: dict[str, ChangeRow] = {}
+    for change in sorted(compared.changes, key=_urgency):
+        figure = change.new or change.old
+        if change.word == SAME and not change.ranked:
+            continue
+        if figure and figure.experiment in in_one_run and change.word != BROKEN:
+            by_key.setdefault(figure.experiment, _experiment_row(compared, figure.experiment, change))
+        else:
+            by_key[change.key] = _row(compared, change)
+    return list(by_key.values())
+
+
+def _word(change: Change) -> str:
+    return SUSPECT if change.word == TOO_FEW and change.suspect else change.word
+
+
+def _urgency(change: Change) -> tuple[int, bool, float]:
+    """Sort by word, then put lost data first, and then the figure that changed by the largest share."""
+    lost_data = change.word == BROKEN and bool(change.new and change.new.about_data)
+    share = abs(change.ranked.shift) / max(median(change.old.known), 1) if change.old and change.ranked else 0
+    return _ORDER.index(_word(change)), not lost_data, -share
+
+
+def _fault(compared: Comparison, experiment: str) -> str:
+    if known := (compared.old.experiments | compared.new.experiments).get(experiment):
+        return known.title or experiment
+    return {"": "The whole run", SUITES: "The conformance tests"}.get(experiment, experiment)
+
+
+def _experiment_row(compared: Comparison, experiment: str, change: Change) -> ChangeRow:
+    """Return the one row of an experiment that only one run has; `change` is its most urgent one."""
+    broken = sum(each.experiment == experiment and each.verdict == FAIL for each in compared.new.figures.values())
+    why = f"{broken} broken" if broken else change.why
+    return ChangeRow(change.word, experiment, _fault(compared, experiment), "All promises", why)
+
+
+def _row(compared: Comparison, change: Change) -> ChangeRow:
+    old, new, test = change.old, change.new, change.ranked
+    if not (figure := new or old):
+        return ChangeRow(change.word, change.key, _fault(compared, ""), f"The {change.key}", change.why)
+    why = "" if change.word == BROKEN else change.why  # the word says it all
+    row = ChangeRow(_word(change), change.key, _fault(compared, figure.experiment), figure.sentence, why)
+    if not (old and new and (old.known or new.known)):
+        return row
+    row = replace(row, worst=f"{_worst(old)} → {_worst(new)}", median=f"{_median(old)} → {_median(new)}")
+    if not figure.unit.startswith(("ms", "%")):
+        row = replace(row, counted=figure.unit)
+    if not test or change.p is None:
+        return row
+    shift = f"{'-' if test.shift < 0 else '+'}{quantity(abs(test.shift), figure)}"
+    p = "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"
+    rounds = f"{len(old.known)} and {len(new.known)} rounds"
+    return replace(row, statistics=f"shift {shift}, Cliff's delta {test.delta:+.2f}, p {p}, {rounds}")
+
+
+def quantity(value: float | None, figure: Figure) -> str:
+    """Write one of a figure's values. A count gets no unit, because those are long."""
+    if value is not None and figure.is_in_ms:
+        return seconds(value)
+    return amount(value, "%" if figure.unit.startswith("%") else "")
+
+
+def _median(figure: Figure) -> str:
+    return quantity(median(figure.known), figure) if figure.known else NO_FIGURE
+
+
+def _worst(figure: Figure) -> str:
+    """Return the worst round; one without a figure, such as a service that never came back, is the worst of all."""
+    if not figure.rounds:
+        return NO_FIGURE
+    return "not measured" if None in figure.rounds else quantity(max(figure.known), figure)
 
 
 def headlines(compared: Comparison) -> str:
-    """Say the word of both runs."""
-    return f"That run is {compared.old.word}, this one is {compared.new.word}."
+    """Say the verdict of both runs."""
+    return f"The baseline is {compared.old.word}, and this run is {compared.new.word}."
 
 
-def _example(changes: list[Change]) -> str:
-    most = max(changes, key=_share)
-    if most.old and most.why and not most.new:
-        return f"“{most.old.sentence}”: {most.why}"
-    if not most.old or not most.new:
-        return ""
-    if most.word == UNCLEAR:
-        return most.why
-    name, figure = ("worst round", _worst) if _by_verdict(most) else ("median", _median)
-    figures = f": {name} {figure(most.old)}, now {figure(most.new)}" if most.old.known or most.new.known else ""
-    example = f"“{most.new.sentence}”{figures}"
-    return f"such as {example}" if len(changes) > 1 else example
-
-
-def _by_verdict(change: Change) -> bool:
-    """Return whether the worst rounds decided a change, by their verdict or as a slow tail, and not the rank test."""
-    return change.word == BROKEN or (change.word in (BETTER, WORSE) and bool(change.why))
-
-
-def _share(change: Change) -> float:
-    """Return a figure's shift as a share of its old median, so that times and counts can be ranked together."""
-    return abs(change.ranked.shift) / max(median(change.old.known), 1) if change.old and change.ranked else 0
-
-
-def _median(figure: Figure | None) -> str:
-    return amount(median(figure.known), _unit(figure)) if figure and figure.known else NO_FIGURE
-
-
-def _worst(figure: Figure | None) -> str:
-    """Return the worst round; one without a figure, such as a service that never came back, is the worst of all."""
-    if not figure or not figure.rounds:
-        return NO_FIGURE
-    return "not measured" if None in figure.rounds else amount(max(figure.known), _unit(figure))
-
-
-def _unit(figure: Figure) -> str:
-    """Return the short unit; the promise itself says what a count counts."""
-    return next((unit for unit in ("ms", "%") if figure.unit.startswith(unit)), "")
+def notes(compared: Comparison) -> list[str]:
+    """Return what a reader must know to understand the rows."""
+    shown = [change for change in compared.changes if _word(change) in _NOTABLE]
+    applies = {
+        _ABOUT_SUSPECTS: any(_word(change) == SUSPECT for change in shown),
+        _ABOUT_HELD: any(change.new and change.new.outage_rule == WITHOUT_HELD for change in shown),
+    }
+    return [note for note in applies if applies[note]]
 
 
 def method(compared: Comparison) -> str:
     """Say how the figures were compared."""
     return (
-        f"Mann-Whitney rank test on each figure that varies ({compared.tested} here), with Holm's correction. "
-        f"A change counts if p is at most {ALPHA} and the shift is at least {LEAST_SHARE:.0%} and, for a time, "
-        f"{LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one. "
+        f"Each figure that varies ({compared.tested} here) gets a Mann-Whitney rank test, with Holm's correction. "
+        f"A change counts if p is at most {ALPHA} and the shift is at least {LEAST_SHARE:.0%}. "
+        f"A time must also shift by {LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one. "
         "A time is also worse if it has doubled, or if several rounds took over twice as long as the worst old one."
     )
 
 
-def rows(compared: Comparison) -> Iterator[View]:
-    """Yield each figure that was tested or has changed; a whole experiment that is new or not run is one row."""
-    experiments = compared.old.experiments | compared.new.experiments
-    old, new = ({figure.experiment for figure in run.figures.values()} for run in (compared.old, compared.new))
-    seen = set()
-    for change in compared.changes:
-        figure, test = change.new or change.old, change.ranked
-        if not figure or (change.word == SAME and not test) or figure.experiment in seen:
-            continue
-        name = figure.experiment
-        row = dict.fromkeys(("old", "new", "old_worst", "new_worst", "rounds", "shift", "delta", "p"), NO_FIGURE)
-        row |= {
-            "word": change.word,
-            "why": change.why or (HIGHER if change.word == TOO_FEW and change.suspect else ""),
-            "fault": experiments[name].title if name in experiments else name,
-        }
-        if name and name not in old & new:
-            seen.add(name)
-            broken = sum(each.experiment == name and each.verdict == FAIL for each in compared.new.figures.values())
-            yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" if broken else ""}
-            continue
-        row |= {"key": change.key, "sentence": figure.sentence, "old": _median(change.old), "new": _median(change.new)}
-        row |= {"old_worst": _worst(change.old), "new_worst": _worst(change.new)}
-        if test and change.old and change.new and change.p is not None:
-            row["rounds"] = f"{len(change.old.known)} and {len(change.new.known)}"
-            shift = amount(test.shift, _unit(figure))
-            row["shift"] = f"+{shift}" if test.shift > 0 else shift
-            row |= {"delta": f"{test.delta:+.2f}", "p": "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"}
-        yield row
+def summary_lines(compared: Comparison, most: int | None = _IN_SUMMARY) -> list[str]:
+    """Return one line for each of the worst changes, and count the rest."""
+    notable = [row.line for row in rows(compared) if row.word in _NOTABLE]
+    shown = notable[:most]
+    if more := len(notable) - len(shown):
+        shown.append(f"The report has {counted(more, 'more change')}.")
+    return shown
 
 
 def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
-    """Yield a comparison for the terminal."""
-    yield from (sentence(compared), headlines(compared))
-    word = ""
-    for row in rows(compared):
-        if row["word"] != word:
-            word = row["word"]
-            yield from ("", f"{word}:")
-        worst, middle = (row["old_worst"], row["new_worst"]), (row["old"], row["new"])
-        yield f"  {row['key']}" if {*worst} == {NO_FIGURE} else f"  {row['key']}: worst round {' -> '.join(worst)}"
-        if middle != worst:
-            yield f"    median {' -> '.join(middle)}"
-        if row["p"] != NO_FIGURE:
-            yield "    shift {shift}, Cliff's delta {delta}, p {p}, {rounds} rounds".format(**row)
-        if row["why"]:
-            yield f"    {row['why']}"
-    differences = [f"  {name}: {old} -> {new}" for name, old, new in compared.differences()]
-    if len(differences) > LISTED and not everything:
-        differences[LISTED:] = [f"  and {len(differences) - LISTED} more: --all lists them"]
-    yield from ("", "differences:" if differences else _same(compared), *differences)
-    if compared.tested:
+    """Yield what `compare` prints below its answer. `everything` adds the unchanged figures and the statistics."""
+    yield headlines(compared)
+    shown = [row for row in rows(compared) if everything or row.has_changed]
+    for word, alike in groupby(shown, key=lambda row: row.word):
+        yield from ("", f"{word.capitalize()}:")
+        for fault, of_fault in groupby(alike, key=lambda row: row.fault):
+            yield f"  {fault}"
+            for row in of_fault:
+                details = [row.figures, row.why, *([row.key, row.statistics] if everything else [])]
+                yield f"    “{row.sentence}”"
+                yield from (f"      {text}" for text in details if text)
+    for note in notes(compared):
+        yield from ("", note)
+    differences = [f"  {name}: {old} → {new}" for name, old, new in compared.differences()]
+    if len(differences) > _DIFFERENCES and not everything:
+        differences[_DIFFERENCES:] = [f"  and {len(differences) - _DIFFERENCES} more: --all lists them"]
+    yield from ("", "Versions and configuration:" if differences else no_difference(compared), *differences)
+    if everything and compared.tested:
         yield from ("", method(compared))
 
 
-def _same(compared: Comparison) -> str:
+def no_difference(compared: Comparison) -> str:
+    """Say that no version or setting differs."""
     if only_one := compared.old.live_settings.keys() ^ compared.new.live_settings.keys():
-        return f"No difference was found, but only one run recorded {names(sorted(only_one))}."
+        return f"No version or setting differs, but only one run recorded {names(sorted(only_one))}."
     return "Versions and configuration are the same, as far as the runs recorded them."
-
-
-def trend_view(own: Snapshot, runs: Sequence[Entry]) -> View | None:
-    """Return a chart for each promise, by experiment, and the list of runs; None for a run without earlier ones."""
-    if len(runs) < 2 or not runs[-1].figures:
-        return None
-    places = [round(MARGIN + index * (WIDTH - 2 * MARGIN) / (len(runs) - 1), 1) for index in range(len(runs))]
-    changed = ["", *("; ".join(after.changed_since(before)) for before, after in pairwise(runs))]
-    charts: dict[str, list[View]] = {}
-    for key in runs[-1].figures:
-        figure = own.figures[key]
-        points = {x: run.figures[key] for x, run in zip(places, runs, strict=True) if key in run.figures}
-        charts.setdefault(own.experiments[figure.experiment].title, []).append(_chart(figure, points))
-    return {
-        "box": f"0 0 {WIDTH} {HEIGHT}",
-        "marks": "".join(f"M{x} 0v{HEIGHT}" for x, what in zip(places, changed, strict=True) if what),
-        "charts": charts,
-        "runs": [
-            [moment(run.wall), run.name, _tested(run), run.word, what] for run, what in zip(runs, changed, strict=True)
-        ],
-    }
-
-
-def _tested(run: Entry) -> str:
-    return shortened(run.subject) or f"BlinkChaos {run.commit}"
-
-
-def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> View:
-    """Return the SVG paths of one promise."""
-    values = [value for value, _ in points.values()]
-    top = max(value or 0 for value in (*values, figure.bound)) or 1
-
-    def y(value: float | None) -> float:
-        return MARGIN if value is None else round(HEIGHT - MARGIN - max(value, 0) / top * (HEIGHT - 2 * MARGIN), 1)
-
-    drawn = {x: value for x, (value, _) in points.items() if value is not None}
-    return {
-        "sentence": figure.sentence,
-        "now": amount(values[-1], _unit(figure)),
-        "constant": len({*points.values()}) == 1,
-        "bound": amount(figure.bound, figure.unit),
-        "values": "; ".join(map(amount, values)),
-        "limit": "" if figure.bound is None else f"M0 {y(figure.bound)}h{WIDTH}",
-        "line": " ".join(f"{x},{y(value)}" for x, value in drawn.items()),
-        "dots": "".join(f"M{x} {y(value)}h0" for x, value in drawn.items() if points[x][1] == PASS),
-        "crosses": "".join(f"M{x} {y(value)}m-3-3l6 6m0-6l-6 6" for x, (value, word) in points.items() if word != PASS),
-    }

@@ -134,6 +134,9 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(conditions))
     _print_notes(view.above(summary), console, as_list=True)
     _print_failures(summary, console)
+    _print_notes([view.Note(summary.comparison)], console)
+    for line in summary.changed_figures:
+        console.print(indented(Text(line), 2))
     for broken, more in all_reasons(summary) if is_verbose() else ():
         _print_reason(broken, more, broken.why, console)
         _print_repeat(broken, console)
@@ -144,7 +147,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         if notes := [*view.warnings(fault), *_details(fault)]:
             console.print(Text(f"\n{fault.title}:", "bold"))
             console.print(*(indented(Text(text, COLOURS.get(look, "")), 2) for text, look in notes))
-    _print_notes([view.Note(summary.comparison), *view.cautions(summary)], console)
+    _print_notes(view.cautions(summary), console)
     _print_notes(view.skipped(summary), console, as_list=True)
     if is_verbose() or WHOLE[summary.verdict] != FAIL:  # after a failure, the reader has enough to do
         _print_notes([view.Note(" ".join(_untried(summary)))], console)
@@ -236,7 +239,9 @@ def markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
     """Write the lines for a CI job's page, with users' text escaped. `warned` has the warnings from before the run."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
     yield f"**{view.question(summary)}** {view.answer(summary)}"
-    yield from _paragraphs(summary.comparison, *(note.text for note in (*view.above(summary), *view.cautions(summary))))
+    yield from _paragraphs(summary.comparison)
+    yield from (f"- {plain(line)}" for line in summary.changed_figures)
+    yield from _paragraphs(*(note.text for note in (*view.above(summary), *view.cautions(summary))))
     yield from _markdown_failures(summary)
 
     yield "\n### What was tested?"

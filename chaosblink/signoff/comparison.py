@@ -51,8 +51,15 @@ class Change:
     """The test's p in the direction of the change, corrected for the number of figures."""
 
     @property
+    def has_two_rules(self) -> bool:
+        """Whether it is an outage that the two runs measured in different ways."""
+        return bool(self.old and self.new and self.old.counts_held != self.new.counts_held)
+
+    @property
     def suspect(self) -> bool:
         """Whether every new round is above every old one, with a shift that would count in a longer run."""
+        if self.has_two_rules:
+            return False
         return bool(self.old and self.ranked and self.ranked.delta == 1 and slowdown.matters(self.old, self.ranked))
 
 
@@ -130,6 +137,8 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
             change = replace(change, ranked=test, p=p)
         elif change.word == SAME and _hides_slowdown(change, len(tests)):
             change = replace(change, word=TOO_FEW)
+        if change.has_two_rules and change.word in (WORSE, BROKEN, BETTER):
+            change = replace(change, word=UNCLEAR, why="only one of the runs counted held requests as an outage")
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
 
@@ -215,7 +224,7 @@ def _by_rounds(old: Snapshot, new: Snapshot, key: str, test: Ranked, p: float, t
     if p <= ALPHA and slowdown.matters(before, test):
         word = WORSE if test.shift > 0 else BETTER
     elif _REJOINS not in key and slowdown.has_doubled(before, now):
-        word, why = WORSE, "every round was slower than every old one, and the median has doubled"
+        word, why = WORSE, "every round is slower than before, and the median has doubled"
     elif _REJOINS not in key and (tail := slowdown.slow_tail(before, now)):
         word, why = WORSE, f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
         factor = min(tail) / max(*before.known, 1)
@@ -238,7 +247,7 @@ def _other_cause(old: Snapshot, new: Snapshot, key: str, word: str, factor: floa
     if "login" in key.partition("/")[2] and differences.has_other_logins(old, new):
         return f"logins went through {old.logins_through}, now through {new.logins_through}"
     if word in (WORSE, BETTER) and (rates := differences.in_rates(old, new)):
-        return f"{rates}: set `rates` in the values or the platform file"
+        return rates
     before, now = (run.experiments.get(new.figures[key].experiment, Experiment("", {})) for run in (old, new))
     if word == WORSE and before.configured_ms and (now.configured_ms or 0) > before.configured_ms:
         return ""  # the settings now allow a longer outage, and no machine excuses that

@@ -50,7 +50,7 @@ def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
     both = {
         key: replace(figure, rounds=[*before.rounds, *figure.rounds])
         for key, figure in new.figures.items()
-        if (before := last.figures.get(key)) and before.unit == figure.unit
+        if (before := last.figures.get(key)) and (before.unit, before.counts_held) == (figure.unit, figure.counts_held)
     }
     whole = compare(first, replace(new, figures=both), partial=True)
     return replace(whole, changes=[*filter(_has_drifted, whole.of(WORSE))])
@@ -63,6 +63,13 @@ def _has_drifted(change: Change) -> bool:
 
 
 def with_new_figures(first: Snapshot, new: Snapshot) -> Snapshot:
-    """Return the first baseline with the figures that it lacks, so that those cannot drift either."""
-    measured = {key: figure for key, figure in first.figures.items() if figure.known}
+    """Return the first baseline with the figures that it lacks, so that those cannot drift either.
+
+    An outage that the new run measures in another way starts anew too.
+    """
+    measured = {
+        key: figure
+        for key, figure in first.figures.items()
+        if figure.known and figure.counts_held == new.figures.get(key, figure).counts_held
+    }
     return replace(first, figures=new.figures | measured, experiments=new.experiments | first.experiments)

@@ -46,6 +46,8 @@ class Entry:
     verdict: str = ""
     rates: dict[str, str] = field(default_factory=dict)
     subject: str = ""
+    counts_held: bool = False
+    """Whether its outages include held requests."""
 
     @property
     def word(self) -> str:
@@ -71,6 +73,8 @@ class Entry:
             changed.append(f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})")
         if other_rates(before.rates, self.rates):
             changed.append("other rates")
+        if self.counts_held != before.counts_held:
+            changed.append(f"outages {'now' if self.counts_held else 'do not'} include held requests")
         return changed
 
 
@@ -87,7 +91,10 @@ def entry(run: Snapshot) -> Entry:
     }
     machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
     facts = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
-    return Entry(*facts, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject)
+    counts_held = any(figure.counts_held for figure in run.figures.values())
+    return Entry(
+        *facts, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject, counts_held=counts_held
+    )
 
 
 def _whole(amount: str) -> str:

@@ -199,7 +199,7 @@ def test_all_outputs_agree(ran, key, name):
 
 @pytest.mark.parametrize(
     ("target", "case"),
-    [("local", Case(1, "BROKEN", "in the baseline")), ("kind", Case(2, "UNKNOWN", "cannot compare"))],
+    [("local", Case(1, "BROKEN", "got worse since")), ("kind", Case(2, "UNKNOWN", "cannot be compared"))],
 )
 def test_a_failed_comparison_is_not_forgotten(ran, key, target, case):
     ran(CASES["kept"], "before")

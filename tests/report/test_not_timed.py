@@ -79,7 +79,7 @@ def test_every_summary_says_inconclusive(late: Path) -> None:
 def test_an_earlier_release_s_figures_are_inconclusive_too(late: Path) -> None:
     now = snapshot_of(late)
     old = replace(now, verdict="")
-    assert "That run is INCONCLUSIVE, this one is INCONCLUSIVE." in list(lines(compare(old, now)))
+    assert "The baseline is INCONCLUSIVE, and this run is INCONCLUSIVE." in list(lines(compare(old, now)))
     assert replace(trend.entry(now), verdict="").word == "INCONCLUSIVE"
 
 

@@ -28,24 +28,25 @@ def stored(folder, figures):
 @pytest.mark.parametrize(
     ("old", "new", "code", "answer"),
     [
-        (USUAL, [13_300, 13_100, 13_900], 1, "WORSE: kill/0"),
-        ([3400, 3300, 7000], [13_300, 7500, 13_900], 1, "WORSE: kill/0"),
-        (USUAL, [13_300, 3400, 13_900], 2, "(3 before, 3 now); repeat both runs with --rounds 6"),
+        (USUAL, [13_300, 13_100, 13_900], 1, "WORSE: 1 figure got worse"),
+        ([3400, 3300, 7000], [13_300, 7500, 13_900], 1, "WORSE: 1 figure got worse"),
+        (USUAL, [13_300, 3400, 13_900], 2, "Repeat both runs with --rounds 6"),
         ([1702, 1860, 1998], [3020, 3205, 3938], 2, "CANNOT TELL"),  # the extremes of nine sound kills of Vault
         ([100, 110, 120], [900, 910, 920], 2, "CANNOT TELL"),
         (USUAL, USUAL, 2, "CANNOT TELL"),
         ([3400], [3400], 2, "CANNOT TELL"),
         ([3400], [13_300], 2, "CANNOT TELL"),
-        (SOUND, USUAL, 2, "repeat the new run"),
-        (USUAL, SOUND[:3] + USUAL, 2, "repeat the old run"),
+        (SOUND, USUAL, 2, "Repeat this run"),
+        (USUAL, SOUND[:3] + USUAL, 2, "Repeat the old run"),
         (SOUND, SOUND, 0, "NOT WORSE"),
         (SLOW, SOUND, 0, "NOT WORSE"),
-        (SOUND, SLOW, 1, "WORSE: kill/0"),
+        (SOUND, SLOW, 1, "WORSE: 1 figure got worse"),
     ],
 )
 def test_compare_and_a_baseline_give_the_same_answer(tmp_path, old, new, code, answer):
     folders = stored(tmp_path / "old", many(old)), stored(tmp_path / "new", many(new))
-    assert answer in call(code, "compare", *folders)
+    said = call(code, "compare", *folders)
+    assert (said.partition(":")[0], answer in said) == (["NOT WORSE", "WORSE", "CANNOT TELL"][code], True)
     call(code % 2, "compare", *folders, "--few-rounds")
     Earlier(many(old)).judge(folders[1], replace(many(new), wall="later"))
     assert [each.code for each in circumstances.read(folders[1]).failures] == ([code] if code else [])
@@ -54,7 +55,8 @@ def test_compare_and_a_baseline_give_the_same_answer(tmp_path, old, new, code, a
 def test_a_slower_machine_may_explain_a_doubled_time(tmp_path):
     old, new = run(USUAL, USUAL), run([7400, 7300, 7500], USUAL, pace=2)
     said = call(2, "compare", stored(tmp_path / "old", old), stored(tmp_path / "new", new), "--few-rounds")
-    assert "CANNOT TELL: kill/0: the machine explains the change" in said
+    assert said.startswith("CANNOT TELL: 1 figure cannot be compared")
+    assert "the machine explains the change" in said
 
 
 @pytest.mark.parametrize(("options", "codes"), [('{"experiments": ["kill"]}', [2]), ('{"asked_for": ["kill"]}', [])])

@@ -85,7 +85,7 @@ def test_only_an_allowed_signer_makes_a_run_the_baseline(runs, keys, monkeypatch
     said = call(0, "report", runs / "later")
     assert ("does not allow the key" if has_list else "no list of allowed signers") in said
     assert not (runs / "later/baseline.json").exists()
-    assert "Since the earlier run" in call(0, "compare", runs / "signed", runs / "later", "--few-rounds")
+    assert "since the earlier run" in call(0, "compare", runs / "signed", runs / "later", "--few-rounds")
 
 
 def test_no_command_changes_a_signed_run(runs, keys):
@@ -148,7 +148,7 @@ def test_a_report_finds_the_last_accepted_run_and_keeps_it(runs, keys):
     call(0, "sign", runs / "broken", "--key", keys / "own", "--reject")
     assert "REJECTED" in call(1, "verify", runs / "broken")
     then = json.loads((runs / "signed/summary.json").read_text())["faults"][0]["writes"]["measured"]
-    assert "Since the signed run of 24 November 2026, 03:00" in call(0, "report", runs / "later")
+    assert "since the signed run of 24 November 2026, 03:00" in call(0, "report", runs / "later")
     alone = (runs / "later").rename(runs.parent / "alone")
     call(0, "report", alone)
     page = read(alone / "index.html").text
@@ -199,7 +199,7 @@ def test_three_files_are_a_baseline_unless_they_were_changed(runs):
     (small := runs / "small").mkdir()
     for name in ("figures.json", "signoff.json", "signoff.json.sig"):
         shutil.copy(runs / "signed" / name, small)
-    assert "newly broken" in call(1, "compare", small, runs / "broken")
+    assert "Newly broken" in call(1, "compare", small, runs / "broken")
     edit(runs / "later/run.json", lambda facts: facts.update(target="kubernetes"))
     assert "targets differ" in call(2, "compare", small, runs / "later")
     edit(small / "figures.json", lambda figures: figures.update(commit="x"))
@@ -221,9 +221,13 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
-    assert "1 promise worse" in call(
+    assert "WORSE: 1 figure got worse" in call(
         1, "run", EXPERIMENT, "--rounds=1", "--baseline", old, "--history", runs / "all.jsonl"
     )
+    worst = "Worse: The Vault leader is killed. “"
+    assert worst in (new / "summary.md").read_text().replace("\\", "")
+    said = call(1, "report", new)
+    assert (said.count("got worse"), said.index("WORSE: ") < said.index(worst)) == (1, True)
     assert "1 worse than before" in read(new / "index.html").text
     assert [each.name for each in trend.read(runs / "all.jsonl")] == ["later"]
     assert "not a run's folder" in call(2, "run", "--baseline", runs)
@@ -234,7 +238,7 @@ def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_pat
     before = files.digests(copy)
     call(0, "sign", earlier_run, "--key", keys / "own")
     call(0, "verify", earlier_run)
-    assert "Since the signed run" in call(2, "compare", earlier_run, copy)
+    assert "since the signed run" in call(2, "compare", earlier_run, copy)
     assert files.digests(copy) == before
 
 
@@ -307,7 +311,7 @@ def test_a_part_of_the_experiments_is_compared_only_on_request(runs):
 
 def test_two_sound_runs_are_equal_and_need_no_waiver(runs, keys):
     assert "too few rounds to rule out" in call(2, "report", runs / "later", "--baseline", runs / "signed")
-    assert "the same verdicts" in call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds")
+    assert call(0, "report", runs / "later", "--baseline", runs / "signed", "--few-rounds").startswith("KEPT")
     assert "waived" not in call(0, "sign", runs / "later", "--key", keys / "own")
 
 

@@ -11,7 +11,9 @@ import pytest
 from chaosblink.recording import snapshot
 from chaosblink.recording.snapshot import Figure
 from chaosblink.report import highest_load
-from chaosblink.report.comparison_view import lines, sentence, trend_view
+from chaosblink.report.comparison_answer import answer
+from chaosblink.report.comparison_view import lines, rows, summary_lines
+from chaosblink.report.trend_view import trend_view
 from chaosblink.signoff import rank_test, trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.system.text_files import FileError
@@ -50,30 +52,62 @@ def test_a_slowdown_is_found_with_the_stated_rounds_and_not_with_fewer(figures, 
         others = [SOUND[:rounds]] * (figures - 1) + [[0] * rounds] * 50
         compared = compare(run(SOUND[:rounds], *others), run(SLOW[:rounds], *others))
         assert compared.changes[0].word == word
-        assert f"at least {needed} rounds" in sentence(compared)
-    assert "1 higher in every round, “Back”: median 4," in sentence(compared)
+        assert compared.needed == needed
+    assert answer(compared).line.endswith("1 figure is suspect.")
 
 
-def test_the_sentence_says_that_a_new_promise_is_broken_and_that_a_baseline_is_later():
+def test_a_comparison_says_that_a_new_promise_is_broken_and_that_a_baseline_is_later():
     old = replace(run(SOUND, verdict="fail", minute=1), signed_by="someone")
     compared = compare(old, run(SOUND, SLOW, verdict="fail"))
-    assert sentence(compared).startswith("Compared with the later run")
-    assert "1 promise new (1 broken)" in sentence(compared)
-    assert "    the promise is broken" in lines(compared)
+    assert "compared with the later run" in answer(compared).line
+    assert [(row.word, row.why) for row in rows(compared) if row.has_changed] == [("new", "the promise is broken")]
+    assert "      the promise is broken" in lines(compared)
+
+
+def test_the_worst_changes_come_first_each_with_its_fault():
+    def times(*factors):
+        return run(*([factor * ms for ms in SOUND[:3]] for factor in factors))
+
+    old, new = times(1, 1, 1, 1, 1, 1), times(1, 1.3, 3, 1.6, 5, 1)
+    new.figures["kill/5"] = replace(new.figures["kill/5"], verdict="fail")
+    compared = compare(old, new)
+    assert [(row.key, row.word) for row in rows(compared)] == [
+        ("kill/5", "newly broken"),
+        ("kill/4", "worse"),
+        ("kill/2", "worse"),
+        ("kill/3", "suspect"),
+        ("kill/1", "suspect"),
+        ("kill/0", "too few rounds"),
+    ]
+    assert answer(compared).line.startswith("WORSE: 1 promise broke and 2 figures got worse since the earlier run of")
+    assert summary_lines(compared)[1].startswith("Worse: A kill. “Back”: worst round 4.7 s → 23.3 s, median 4.6 s →")
+    assert summary_lines(compared)[-1] == "The report has 2 more changes."
+    assert ("Too few rounds:" in lines(compared), "Too few rounds:" in lines(compared, everything=True)) == (
+        False,
+        True,
+    )
+
+
+def test_a_reworded_promise_is_compared_and_shown_in_its_new_words():
+    new = run(SLOW)
+    new.figures["kill/0"] = replace(new.figures["kill/0"], sentence="Writes work again")
+    [row] = rows(compare(run(SOUND), new))
+    assert (row.word, row.sentence) == ("worse", "Writes work again")
 
 
 @pytest.mark.parametrize(
     ("old", "new", "verdicts", "word", "worst"),
     [
-        ([16_000, 16_724, 30_300], [19_000, 19_283, 19_500], ("fail", "pass"), "better", ("30,300 ms", "19,500 ms")),
-        ([0, 0, 0], [0, 0, 900], ("pass", "fail"), "newly broken", ("0 ms", "900 ms")),
+        ([16_000, 16_724, 30_300], [19_000, 19_283, 19_500], ("fail", "pass"), "better", ("30.3 s", "19.5 s")),
+        ([0, 0, 0], [0, 0, 900], ("pass", "fail"), "newly broken", ("0 s", "0.9 s")),
         ([10, 20, 30], [10, 20, None], ("pass", "fail"), "newly broken", ("30 ms", "not measured")),
     ],
 )
 def test_a_changed_verdict_is_shown_with_the_round_that_decided_it(old, new, verdicts, word, worst):
     compared = compare(run(old, verdict=verdicts[0]), run(new, verdict=verdicts[1]))
-    assert f"1 promise {word} (“Back”: worst round {worst[0]}, now {worst[1]})" in sentence(compared)
-    assert [line for line in lines(compared) if line.endswith(f": worst round {worst[0]} -> {worst[1]}")]
+    [row] = rows(compared)
+    assert (row.word, row.worst) == (word, " → ".join(worst))
+    assert [line for line in lines(compared) if line.startswith(f"      worst round {row.worst}")]
 
 
 def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
@@ -112,7 +146,7 @@ def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
 def test_what_becomes_of_a_figure(old, new, word):
     compared = compare(old, new)
     assert compared.changes[0].word == word
-    assert word in sentence(compared)
+    assert f"{word.capitalize()}:" in lines(compared, everything=True)
     assert bool(compared.obstacle) == (word == "not comparable")
 
 
@@ -204,12 +238,12 @@ def test_a_chart_shows_bound_worst_rounds_failures_and_changes():
 def test_a_collapsed_capacity_is_worse(capacity, pace, word):
     compared = compare(replace(run(SOUND), capacity=160), replace(run(SOUND, pace=pace), capacity=capacity))
     assert compared.changes[0].word == word
-    assert (f"160 -> {capacity}" in "".join(lines(compared))) == (capacity < 80)
+    assert (f"160 → {capacity}" in "".join(lines(compared))) == (capacity < 80)
 
 
 def test_lost_data_is_newly_broken_even_in_a_new_experiment():
     old, lost = run(SOUND), Figure("freeze", "Nothing is lost", "writes", 0, "fail", [50], True, about_data=True)
-    assert "1 promise newly broken" in sentence(compare(old, replace(old, figures=old.figures | {"freeze/lost": lost})))
+    assert "1 promise broke" in answer(compare(old, replace(old, figures=old.figures | {"freeze/lost": lost}))).line
 
 
 @pytest.mark.parametrize(
@@ -257,10 +291,8 @@ def test_a_slow_tail_is_worse_unless_it_is_small_or_may_be_chance(old, new, word
 
 def test_a_slow_tail_is_named_and_a_slower_machine_may_explain_it():
     old, tail = run(SOUND), [4400, 4450, 4480, 13500, 13400, 13600]
-    assert "worst round 4,650\u00a0ms, now 13,600\u00a0ms" in sentence(compare(old, run(tail))).replace(
-        " ms", "\u00a0ms"
-    )
-    assert "    3 of 6 rounds took over twice as long as the worst old one" in lines(compare(old, run(tail)))
+    assert "worst round 4.7 s → 13.6 s" in summary_lines(compare(old, run(tail)))[0]
+    assert "      3 of 6 rounds took over twice as long as the worst old one" in lines(compare(old, run(tail)))
     assert compare(old, run(tail, pace=2)).changes[0].word == "not comparable"
 
 

@@ -32,7 +32,7 @@ def with_tests(*keys, verdict="pass"):
 def test_a_test_that_passed_may_be_missing_only_from_a_partial_run(old, new, partial, lost):
     compared = compare(with_tests(*old.split()), with_tests(*new.split()), partial)
     assert [each.key for each in compared.of(WORSE)] == lost
-    assert ("did not run now" in next(lines(compared))) == bool(lost)
+    assert ("did not run now" in "".join(lines(compared))) == bool(lost)
 
 
 def test_a_promise_that_was_kept_must_be_judged_again():
@@ -58,7 +58,7 @@ def test_neither_a_failed_test_nor_an_earlier_releases_promise_is_missed():
 def test_a_rule_that_held_must_still_hold(old, new, why):
     compared = compare(replace(run(SOUND), rules=old), replace(run(SOUND), rules=new))
     assert [each.why for each in compared.of(WORSE)] == why
-    assert ("  rule/saves" in lines(compared)) == bool(why)
+    assert ("    “The rule saves”" in lines(compared)) == bool(why)
 
 
 @pytest.mark.parametrize(

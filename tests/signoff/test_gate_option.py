@@ -73,7 +73,7 @@ def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monke
     signed.append(passed[-1][0])  # it had passed, so this accepts no change
     assert not any(why for _, why in [*passed, night(4), night(5)])
     own, why = night(6)
-    assert why.startswith("Many small rises have added up.")
+    assert why.startswith("Many small rises have added up since")
     signed.append(own)
     assert [bool(night(number)[1]) for number in range(7, 13)] == [False] * 5 + [True]
 

@@ -52,7 +52,9 @@ class Summary:
     timed_again: list[str] = field(default_factory=list)
     """Attempts whose place a repeat has taken, and false starts, each with its reason."""
     comparison: str = ""
-    """One sentence on what changed since the baseline; empty without one."""
+    """Whether the run is worse than its baseline, in one line; empty without a baseline."""
+    changed_figures: list[str] = field(default_factory=list)
+    """The worst changes since the baseline, one line each."""
     stand_ins: list[str] = field(default_factory=list)
     """What the run replaced by something else."""
     rates: str = ""

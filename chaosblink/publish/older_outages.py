@@ -1,0 +1,51 @@
+"""Measures a run's outages again as its baseline did, so that our own upgrade does not look like a regression.
+
+Today, a service is down while requests fail or are held. Releases before 0.8.0 counted only failed requests, and their
+baselines often have no recordings left. The figures that this module returns are only compared, and never stored.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink.judgement import promises
+from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement.checkers.finding import Kind
+from chaosblink.judgement.verdicts import check_rounds, judge_experiment
+from chaosblink.recording.recorded_run import read_run
+from chaosblink.recording.snapshot import WITHOUT_HELD, Snapshot
+from chaosblink.recording.verdicts import FAIL, Verdict
+
+
+def measured_like(baseline: Snapshot, own: Snapshot, folder: Path) -> Snapshot:
+    """Return `own`, the snapshot of the run in `folder`, with its outages measured as in the baseline.
+
+    A figure stays as it is if the folder lacks its recordings. The comparison then calls any change not comparable.
+    """
+    shared = own.figures.keys() & baseline.figures.keys()
+    differing = {key for key in shared if own.figures[key].counts_held and not baseline.figures[key].counts_held}
+    if not differing:
+        return own
+    figures = dict(own.figures)
+    for older in _judged_without_held(folder, {own.figures[key].experiment for key in differing}):
+        if older.key not in differing or older.checker in of_kind(Kind.COMPARISON):  # that kind reads rounds itself
+            continue
+        figure, rounds = figures[older.key], [*older.measured.rounds]
+        if sum(ms is not None for ms in rounds) >= len(figure.known):
+            verdict = older.verdict if figure.verdict == FAIL else figure.verdict
+            figures[older.key] = replace(figure, rounds=rounds, verdict=verdict, outage_rule=WITHOUT_HELD)
+    return replace(own, figures=figures)
+
+
+def _judged_without_held(folder: Path, experiments: Collection[str]) -> list[Verdict]:
+    """Judge these experiments by the older rule, with only one round in memory at a time."""
+    run, promised, verdicts = read_run(folder), promises.of_run(folder), []
+    for experiment in (each for each in run.experiments if each.name in experiments):
+        checked = []
+        for recorded in experiment.rounds:
+            recorded.rules = replace(recorded.rules, held_is_down=False)
+            checked += check_rounds(run, replace(experiment, rounds=[recorded]), promised)
+        verdicts += judge_experiment(run, experiment, promised, checked)
+    return verdicts
