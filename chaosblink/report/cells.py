@@ -17,19 +17,17 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, names, seconds
 from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, R, RoundDowntime
 from chaosblink.judgement.impact.fault import ApplicationImpact, DataImpact
 from chaosblink.judgement.impact.service import (
-    LOGINS_AFTER_WAVE,
     NO_FAILED_LOGINS,
     LoginImpact,
     OutageTime,
     WriteImpact,
 )
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict, worst_word
+from chaosblink.report.rounds.outages import AFTER
 from chaosblink.report.wording import counted, in_rounds
 
 Numbers = dict[str, float | None]
 
-AFTER = {EACH: " at a time", AFTER_HEAL: " after the fault's end", LOGINS_AFTER_WAVE: " after a wave"}
-"""By checker, the words after a time that is only a part of the time without service."""
 NOT_MEASURED, NOTHING, NO_LIMIT = "not measured", "nothing", "no limit"
 _KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 _WAYS = {AS_CLIENTS: "through the service", DIRECTLY: "sent straight to a server"}
@@ -63,7 +61,7 @@ class Cell:
 
 
 class _Limit(NamedTuple):
-    """The text beside a time, or else a remark on a limit that applies to another time than the cell's."""
+    """The text beside a time, and remarks if the verdict rests on another time than the cell's."""
 
     text: str = ""
     remarks: tuple[str, ...] = ()
@@ -83,16 +81,36 @@ def _promised_time(time: OutageTime, if_no_failure: str) -> str:
 
 
 def _limit(time: OutageTime, clients: str) -> _Limit:
-    if time.bound and time.checker in AFTER and time.judged_ms is not None:
-        remark = f"{clients} down{AFTER[time.checker]}: {seconds(time.judged_ms)} (limit {seconds(time.bound)})"
-        return _Limit(remarks=(remark,))
     if time.bound:
-        return _Limit(seconds(time.bound))
+        if remark := _why_judged_otherwise(time, time.bound, clients):
+            return _Limit(remarks=(remark,))
+        is_about_whole = time.checker not in AFTER or (time.checker == EACH and time.limited_ms == time.ms)
+        if is_about_whole or time.limited_ms is None:
+            return _Limit(seconds(time.bound))
+        part = f"{clients} down{AFTER[time.checker]}: {seconds(time.limited_ms)} (limit {seconds(time.bound)})"
+        return _Limit(remarks=(part,))
     if not time.ms:
         return _Limit()
     if time.allows_no_failure:
         return _Limit("0 s" if time.verdict in (FAIL, NOT_TIMED) else "")
     return _Limit(NO_LIMIT)
+
+
+def _why_judged_otherwise(time: OutageTime, bound: float, clients: str) -> str:
+    """Explain a verdict that the outage and its limit alone would not give; empty for any other."""
+    limited_ms, judged_ms = time.limited_ms or 0, time.judged_ms or 0
+    took, limit = seconds(judged_ms) + AFTER.get(time.checker, ""), f"(limit {seconds(bound)})"
+    if limited_ms <= bound < judged_ms or (time.checker == AFTER_HEAL and 0 < (time.ms or 0) < judged_ms):
+        return f"{clients} needed {took} to recover for good {limit}"
+    if time.by_older_rule and judged_ms <= bound < limited_ms:
+        return f"judged as {took} {limit}, because the release that made this run did not count held {clients}"
+    return ""
+
+
+def _older_figure(time: OutageTime) -> Iterator[str]:
+    """Explain why a stored run's promise has another figure than the cell."""
+    if time.by_older_rule and time.judged_ms is not None and abs(time.judged_ms - (time.limited_ms or 0)) >= 100:
+        yield f"{seconds(time.judged_ms)} by the older rule that judged this run, which counts only failures"
 
 
 # Writes
@@ -109,7 +127,7 @@ def writes_cell(writes: WriteImpact) -> Cell:
         promised="other stores keep writing" if only_other_stores else _promised_time(time, "no write fails"),
         verdict=writes.verdict,
         figures=_write_numbers(writes),
-        details=[*_write_details(writes)],
+        details=[*_write_details(writes), *_older_figure(time)],
         remarks=[*_remarks_on_outage(writes), *limit.remarks, *_remarks_on_writers(writes)],
         figure=figure,
         limit=limit.text,
@@ -130,8 +148,6 @@ def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
     if writes.no_failures and writes.failed:
         where = " to other stores" if downtime.checker or writes.no_failures.checker == "bystanders" else ""
         yield f"{counted(writes.failed, 'write')}{where} failed"
-    if downtime.checker not in AFTER and (writes.time.ms or 0) <= (downtime.bound or 0) < (downtime.judged_ms or 0):
-        yield f"writes needed {seconds(downtime.judged_ms)} to recover for good"
     if downtime.only_logins_late:
         yield "writes were back in time, but their promise also covers logins"
 
@@ -174,7 +190,7 @@ def _about_worst_round(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterat
     spans = worst.outage.spans
     start_ms, end_ms = spans[0] if spans else (0, 0)
     if downtime.checker == EACH and len(spans) > 1:
-        yield f"{len(spans)} interruptions of up to {seconds(downtime.judged_ms)}"
+        yield f"{len(spans)} interruptions of up to {seconds(worst.outage.longest_ms)}"
     elif len(spans) > 1:
         yield f"back after {seconds(end_ms)}, then failed again"
     elif start_ms >= 1000:
@@ -188,7 +204,7 @@ def _about_worst_round(downtime: Downtime[R], worst: RoundDowntime[R]) -> Iterat
 
 def logins_cell(logins: LoginImpact) -> Cell:
     """Word how many logins failed in all rounds, and the worst round's time without logins."""
-    time, limit = logins.time, _login_limit(logins.time)
+    time, limit = logins.time, _limit(logins.time, "logins")
     early = logins.probed.in_flight if time.checker == NO_FAILED_LOGINS else 0
     aftermath = [*logins.worse, *([ONLY_AFTER_UNDO] if logins.needed_undo else [])]
     return Cell(
@@ -196,23 +212,13 @@ def logins_cell(logins: LoginImpact) -> Cell:
         promised=_promised_time(time, "no new login fails"),
         verdict=logins.verdict,
         figures=_login_numbers(logins),
-        details=[f"{early:,} of the failed logins began before the fault"] if early else [],
+        details=[*([f"{early:,} of the failed logins began before the fault"] if early else []), *_older_figure(time)],
         remarks=[*_failures(logins), *limit.remarks, *(f"logins {how}" for how in aftermath), *_locked_out(logins)],
         figure=_time_figure(time.ms, time.ended),
         limit=limit.text,
         is_measured=time.ms is not None,
         is_unlimited=limit.text == NO_LIMIT,
     )
-
-
-def _login_limit(time: OutageTime) -> _Limit:
-    """Name the judged time if it is longer than the cell's, which leaves out the stretches in which logins worked."""
-    judged_ms = time.judged_ms or 0
-    matters = time.checker == AFTER_HEAL or (time.checker not in AFTER and judged_ms > (time.bound or 0))
-    if time.bound and matters and 0 < (time.ms or 0) < judged_ms:
-        took = seconds(judged_ms) + AFTER.get(time.checker, "")
-        return _Limit(remarks=(f"logins needed {took} to recover for good (limit {seconds(time.bound)})",))
-    return _limit(time, "logins")
 
 
 def _failed_share(logins: LoginImpact) -> str:
@@ -239,6 +245,8 @@ def _failures(logins: LoginImpact) -> Iterator[str]:
     if shares := [f"{each.failed:,} of {each.tried:,} {what}" for what, each in clients.items() if each.failed]:
         in_flight = promise and promise.checker == NO_FAILED_LOGINS and promise.verdict == PASS and not promise.worst
         yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if in_flight else ''}"
+    elif logins.time.ms:
+        yield "logins had to wait, but none failed"
 
 
 def _locked_out(logins: LoginImpact) -> Iterator[str]:
@@ -350,6 +358,9 @@ def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow
     """Word an application's row. `rate` is the requests a second that it got, or empty."""
     aftermath = [*application.after.worse, *([ONLY_AFTER_UNDO] if application.after.needed_undo else [])]
     details, remarks = [f"at {rate} requests a second"] if rate else [], [f"it {how}" for how in aftermath]
+    if bound := application.time.bound:
+        details += _older_figure(application.time)
+        remarks += filter(None, [_why_judged_otherwise(application.time, bound, "requests")])
     service = replace(_application_service(application), details=details, remarks=remarks)
     return ApplicationRow(store_of(application.path).removeprefix(OWN_PATH), service, _application_data(application))
 
@@ -357,7 +368,8 @@ def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow
 def _application_service(application: ApplicationImpact) -> Cell:
     if not (promise := application.service):
         return Cell(NOT_MEASURED, NOTHING, application.service_verdict, is_measured=False)
-    ms, after = promise.worst, AFTER.get(promise.checker, "")
+    after = AFTER.get(promise.checker, "")
+    ms = application.time.limited_ms if promise.worst is not None and application.time.by_round else promise.worst
     is_measured = ms is not None or promise.verdict == FAIL
     if ms is None:
         measured = figure = "not back" if is_measured else NOT_MEASURED

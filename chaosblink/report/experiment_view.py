@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from typing import Any
 
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.outage import configured_ms
-from chaosblink.judgement.checkers.rounds import superseded
+from chaosblink.judgement.impact.fault import impact_of
 from chaosblink.judgement.impact.measured import since_first_success
 from chaosblink.judgement.impact.stages import victims_of
+from chaosblink.judgement.verdicts import by_experiment
 from chaosblink.recording.round_folder import load
 from chaosblink.recording.verdicts import TESTS, Verdict
 from chaosblink.report import offered, served, tables
 from chaosblink.report.graphs import chart_round, chart_rounds
-from chaosblink.report.graphs.canvas import Figure, is_number
 from chaosblink.report.rounds.figures import ExperimentFigures, RoundFigures
+from chaosblink.report.rounds.outages import service_outages
 from chaosblink.report.wording import View, anchor, counts
 from chaosblink.system import plugins
 
@@ -23,9 +23,9 @@ from chaosblink.system import plugins
 def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> View:
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
     rounds, own = experiment.rounds, [each for each in verdicts if each.experiment == experiment.name]
-    left_out = superseded(one.recorded for one in rounds)
-    longest = max(rounds, key=lambda one: (one.recorded.number not in left_out, one.worst_ms()), default=None)
-    by_round = tables.by_round(rounds)
+    outages = service_outages(impact_of(by_experiment(own).get(experiment.name, []), rounds), rounds)
+    worst = max(outages, key=lambda each: (each.outage.down_at_end, each.outage.ms), default=None)
+    longest = worst.round if worst else max(rounds, key=RoundFigures.worst_ms, default=None)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
@@ -33,10 +33,10 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> V
         "done": _done(experiment),
         "maintenance": longest and longest.maintenance,
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
-        "charts": _charts(rounds, own),
+        "graph": chart_rounds.outages(outages),
         "stages": tables.by_stage(rounds),
-        "rounds": by_round,
-        "columns": by_round.headings,
+        "rounds": tables.by_round(rounds, outages),
+        "machine": tables.by_machine(rounds),
         "folder": f"{experiment.name}/",
         "service": served.rows((one.name, served.over_rounds([one.served])) for one in rounds),
         "stores": tables.by_store(rounds),
@@ -50,25 +50,24 @@ def _done(experiment: ExperimentFigures) -> str:
     if any(one.maintenance for one in experiment.rounds):
         return experiment.description
     victims = [", ".join(hit) for one in experiment.rounds if (hit := victims_of(one.recorded))]
-    times = "once" if len(victims) == 1 else f"{len(victims)} times"
-    done = f"Done {times}, to {', then '.join(victims)}." if victims else "It hit nothing."
+    done = f"It hit {', then '.join(victims)}." if victims else "It hit nothing."
     return f"{experiment.description} {done}"
 
 
 def _problems(one: RoundFigures) -> Iterator[str]:
     """Yield what is missing from a round, or does not count."""
     if one.missing:
-        yield f"{', '.join(one.missing)}. What it would tell is unknown."
+        yield f"{', '.join(one.missing)}."
     if one.false_starts:
         yield f"started again: {'; '.join(one.false_starts)}."
     if why := one.recorded.settings.get("ended_early") or _why_stopped(one.journal):
         yield f"ended early: {why}."
     if trouble := one.recorded.settings.get("own_trouble"):
-        yield f"{trouble['why']}. This attempt counts only if its intact evidence proves a failure."
+        yield f"{trouble['why']}. This attempt counts only if it still proves a failure."
     elif one.disturbed:
-        yield f"{one.disturbed}. Its results count, unless the clients could have missed a breach."
+        yield f"{one.disturbed}. Its results count, unless our clients could have missed a failure."
     if one.recorded.settings.get("retimes"):
-        yield "the machine had left this round untimed, so it was repeated."
+        yield "the machine was too slow to time the earlier attempt."
     if one.residue:
         yield f"left behind by the fault: {'; '.join(one.residue)}."
     yield from (f"{two_leaders}." for two_leaders in one.overlaps)
@@ -93,40 +92,19 @@ def _last_line(exception: Any) -> str:
     return str(next((line for line in reversed(lines) if str(line).strip()), "")).strip()
 
 
-def _charts(rounds: list[RoundFigures], verdicts: list[Verdict]) -> list[Figure]:
-    """Draw each round's steps of recovery, and each path's outages beside their bounds."""
-    recoveries = {one.name: one.recovery for one in rounds if one.recovery}
-    steps = chart_rounds.recovery_bars(recoveries, {one.name: one.hits for one in rounds})
-    outages = {
-        name: [outage.ms if outage and outage.ended else None for outage in by_round]
-        for name, by_round in tables.outages_in_focus(rounds).items()
-    }
-    return list(filter(None, [steps, chart_rounds.outage_strip(outages, _bounds(rounds, verdicts))]))
-
-
-def _bounds(rounds: list[RoundFigures], verdicts: list[Verdict]) -> dict[str, float]:
-    """Return the longest outage that is promised for the component under fault, and that its live settings allow."""
-    component = next((one.recorded.component for one in rounds if one.recorded.component), "")
-    promised = [each.bound for each in verdicts if each.promise == f"{component}-writes-back"]
-    allowed = [configured_ms(one.recorded) for one in rounds]
-    candidates = {"promised": [*filter(is_number, promised)], "live settings allow": [*filter(is_number, allowed)]}
-    return {name: float(max(times)) for name, times in candidates.items() if times}
-
-
 def _in_full(one: RoundFigures) -> View:
-    """Read a round's recordings again, and draw them over time. Without a t0, there are no charts."""
+    """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
     recorded = since_first_success(load(one.recorded.folder))
     values = {"round": one.name, "errors": one.errors, "redundant": one.redundant_ms is not None}
     if (window := chart_round.window(recorded, one.redundant_ms)) is None:
-        return values | {"charts": [], "under_way": None}
-    charts = [
-        chart_round.lanes(recorded, window, [path.path for path in one.paths]),
-        *(chart_round.latency(recorded, window, path.path) for path in one.paths if path.focus or path.path == LOGIN),
-        chart_round.logins(recorded, window),
+        return values | {"graphs": []}
+    in_focus = [path.path for path in one.paths if path.focus or path.path == LOGIN]
+    graphs = [
+        chart_round.lanes(recorded, window, in_focus),
+        *(chart_round.latency(recorded, window, path) for path in in_focus),
         offered.requests(recorded, window),
         *(draw(recorded, window) for draw in plugins.every("charts").values()),
         chart_round.cpu(recorded, window),
         chart_round.machine(recorded, window),
     ]
-    under_way = sum(op.start <= window.t0 < op.end for op in recorded.operations)
-    return values | {"charts": list(filter(None, charts)), "under_way": under_way}
+    return values | {"graphs": list(filter(None, graphs))}

@@ -17,10 +17,10 @@ USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your loc
 """The clients that stand for users, and their names in a table."""
 PHASES = ("before", "during", "after")
 COLUMNS = {
-    "per_second": ("Good ones", "a second"),
+    "per_second": ("Successes", "a second"),
     "median_ms": ("Median", "ms"),
     "p99_ms": ("99th percentile", "ms"),
-    "bad": ("Bad ones", "failed or too slow"),
+    "bad": ("Failures", "including timeouts"),
 }
 _OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
     "operations": sum,

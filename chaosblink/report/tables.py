@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from chaosblink.judgement.checkers.outage import Outage
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.impact.measured import PathFigures, total
-from chaosblink.judgement.impact.stages import STAGES
+from chaosblink.judgement.impact.stages import NO_LEADER, STAGES
 from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.outages import ServiceOutage, figure
 from chaosblink.report.rounds.staged import Hit
 from chaosblink.report.wording import amount
 
 EVIDENCE = 300
 """Characters of a log line that the page shows; the timeline has all of it."""
+_STEPS = dict(zip(STAGES, ("Loss noticed", "New leader", "Proxy followed"), strict=True))
 Cells = dict[str | tuple[str, str], Any]
 """A heading is a name or, above numbers, a name and a unit."""
 
@@ -27,41 +29,44 @@ class Table(list[list[Any]]):
         super().__init__([row.get(heading) for heading in self.headings] for row in every)
 
 
-def outages_in_focus(rounds: list[RoundFigures]) -> dict[str, list[Outage | None]]:
-    """Return each round's outage for each path that measures the fault."""
-    paths = [{_label(one, path.path): path for path in one.paths} for one in rounds]
-    labels = dict.fromkeys(label for each in paths for label, path in each.items() if path.focus)
-    return {label: [each[label].outage if label in each else None for each in paths] for label in labels}
-
-
-def _label(one: RoundFigures, path: str) -> str:
-    """Return a path without the number of its store's set, which differs from round to round."""
-    store, _, kind = path.partition("/")
-    return f"{one.recorded.led}/{kind}" if kind and store == one.recorded.store else path
-
-
 def _flaw(one: RoundFigures) -> str:
     return ", incomplete" if "own_trouble" in one.recorded.settings else ", late clients" if one.disturbed else ""
 
 
-def by_round(rounds: list[RoundFigures]) -> Table:
-    """Return each round's outages, its steps of recovery, and the load on its machine."""
-    outages = outages_in_focus(rounds)
-    sees_others = all(one.machine.sees_others for one in rounds if one.machine)
-    others = "Other programs" if sees_others else "A hypervisor withheld"
-    return Table(
+def by_round(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
+    """Return each round's outages and the steps of its recovery, without the columns that are empty."""
+    shown = {(each.service, each.round.name): figure(each.outage) for each in outages}
+    services = dict.fromkeys(each.service for each in outages)
+    rows: list[Cells] = [
         {
             "Round": one.name + _flaw(one),
-            **{(label, "outage"): _whole(each[position]) for label, each in outages.items()},
-            **{
-                (name.capitalize(), ""): one.recovery and one.recovery.text(one.recovery.stage(name)) for name in STAGES
-            },
-            ("All back", ""): None if one.redundant_ms is None else round(one.redundant_ms),
-            "Failover": one.recovery and one.recovery.kind,
-            (others, "% of the CPU"): _percent(one.machine.others) if one.machine else None,
-            ("Work took", "% of the reference"): _percent(one.machine.pace) if one.machine else None,
+            **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, one.name)) for name in services},
+            **{(_STEPS[name], "after"): _step(one, name) for name in STAGES},
+            ("All servers back", "after"): None if one.redundant_ms is None else seconds(one.redundant_ms),
+            "Leadership": one.recovery.kind if one.recovery and one.recovery.kind != NO_LEADER else None,
         }
-        for position, one in enumerate(rounds)
+        for one in rounds
+    ]
+    filled = {heading for row in rows for heading, cell in row.items() if cell}
+    return Table({heading: cell for heading, cell in row.items() if heading in filled} for row in rows)
+
+
+def _step(one: RoundFigures, name: str) -> str | None:
+    ms = one.recovery.stage(name).ms if one.recovery else None
+    return None if ms is None else seconds(ms)
+
+
+def by_machine(rounds: list[RoundFigures]) -> Table:
+    """Return the load on the machine in each round that measured it."""
+    machines = {one.name: one.machine for one in rounds if one.machine}
+    others = "Other programs" if all(each.sees_others for each in machines.values()) else "A hypervisor withheld"
+    return Table(
+        {
+            "Round": name,
+            (others, "% of the CPU"): _percent(machine.others),
+            ("Work took", "% of the reference"): _percent(machine.pace),
+        }
+        for name, machine in machines.items()
     )
 
 
@@ -109,29 +114,22 @@ def _store(name: str, rounds: list[RoundFigures]) -> Cells:
 
 
 def by_path(rounds: list[RoundFigures]) -> Table:
-    """Return every path in every round."""
+    """Return every prober in every round."""
     names = dict.fromkeys(path.path for one in rounds for path in one.paths)
     return Table(_path(one.name, path) for name in names for one in rounds for path in one.paths if path.path == name)
 
 
 def _path(name: str, path: PathFigures) -> Cells:
     return {
-        "Path": path.path,
+        "Client": path.path,
         "Round": name,
-        ("Outage", "ms"): _whole(path.outage),
+        ("Down", "for"): path.outage and figure(path.outage),
         ("Operations", ""): path.total,
         ("Succeeded", ""): path.acknowledged,
         ("Failed", ""): path.failed,
         ("Unknown", ""): path.unknown,
         ("Tried every", "ms"): path.interval_ms,
     }
-
-
-def _whole(outage: Outage | None) -> int | str | None:
-    """Return the milliseconds; `over 12,000` where the path was not back when the recording ended."""
-    if outage and not outage.ended and outage.failed:
-        return f"over {amount(round(outage.ms))}"
-    return round(outage.ms) if outage else None
 
 
 def _percent(share: float | None) -> int | None:

@@ -28,8 +28,8 @@ def test_silence_is_not_drawn() -> None:
     assert metrics(silent, chart_round.Window(0, -20.0, 90.0, 75.0)) is None
 
 
-def test_components_with_equal_cpu_use_are_named_in_order() -> None:
+def test_only_five_components_are_drawn_and_equal_ones_in_order() -> None:
     names = ["vault", "edge", "pgpool", "identity", "sentinel", "canary"]
     events = [Event(0, "cpu", {"instance": f"{name}-0", "percent": 5.0}) for name in names]
     drawn = chart_round.cpu(Round("x", 1, Path(), events=events), chart_round.Window(0, -20.0, 90.0, 75.0))
-    assert ", ".join(f"{name} 5 %" for name in sorted(names)) in str(drawn)
+    assert ", ".join(f"{name} 5 %" for name in sorted(names)[:5]) + "<" in str(drawn)

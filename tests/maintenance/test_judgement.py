@@ -72,13 +72,13 @@ def test_the_timeline_shows_what_followed_a_line():
     found = watched(recording(lost=[199]))
     assert [(round(each.seconds, 1), each.text) for each in found.timeline if " is " not in each.text][:4] == [
         (9.9, "stop a"),
-        (9.9, "postgresql: interrupted for 5.1 s; 50 requests failed"),
         (9.9, "postgresql: lost 1 write, acknowledged from now until 9.9 s"),
+        (10.0, "postgresql: interrupted for 5 s; 50 requests failed"),
         (15.0, "postgresql: b takes over from a"),
     ]
     assert found.servers == [["a", "replaced", "15.1", "15.2"]]
-    assert 'changed 2 times. The longest interruption began at 9.9 s, after the line "stop a"' in found.summary
-    assert found.summary.endswith("In all, 2 interruptions took 10.2 s.")
+    assert 'changed 2 times. The longest interruption began at 10.0 s, after the line "stop a"' in found.summary
+    assert found.summary.endswith("In all, 2 interruptions took 10 s.")
 
 
 @pytest.mark.parametrize(("bound", "verdict"), [(60_000, "fail"), (421_000, "pass")])

@@ -1,4 +1,4 @@
-"""Charts put each value where their axis says, and keep users' text as text."""
+"""Graphs put each value where their axis says, and keep users' text as text."""
 
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from blinkchamber.metrics_chart import metrics
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.graphs import chart_round, chart_rounds
+from chaosblink.report.graphs import chart_round
 from chaosblink.report.graphs.canvas import NARROW, Scale
 
 
@@ -23,14 +23,6 @@ from chaosblink.report.graphs.canvas import NARROW, Scale
 )
 def test_a_scale(scale, ticks, value, pixel):
     assert (scale.ticks(6), scale(value)) == (ticks, pytest.approx(pixel))
-
-
-def test_a_round_at_its_bound_is_drawn_on_the_line():
-    drawn = chart_rounds.outage_strip({"vault/fresh": [8000.0]}, {"promised": 8000.0})
-    paths = ElementTree.fromstring(drawn.wide).findall("{*}path")
-    [bound] = [each.get("d") for each in paths if each.get("stroke") == "var(--fail)"]
-    [mark] = [each.get("d") for each in paths if each.get("fill") == "var(--ok)"]
-    assert bound.split()[0] == mark.split()[0]
 
 
 def test_a_long_name_with_markup_stays_text_inside_the_drawing():

@@ -95,7 +95,7 @@ def test_outages_without_a_failover_or_an_end_say_so():
     assert "7 s until the fault ended without a failover, then 2 s until a standby led" in said(undone=7)
     assert said(leader=0, then=[]) == "Over 25 s without writes: 25 s in which no server took over (unexplained)."
     assert "9 s until a standby led, then 16 s in which writes did not return (unexplained)" in said(then=[])
-    assert "then 2.1 s in later interruptions (unexplained)" in said(then=[("ok", 5), ("fail", 2), ("ok", 5)])
+    assert "then 2 s in later interruptions (unexplained)" in said(then=[("ok", 5), ("fail", 2), ("ok", 5)])
     assert said(leader=0, fresh=0) == ""
 
 

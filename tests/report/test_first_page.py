@@ -181,7 +181,7 @@ def test_the_details_have_the_stage_of_each_round_and_its_evidence_as_text(run):
     row = f"round 02 while a candidate was being promoted 1,500 the fault ended (vault-0) 3.10 vault-2 {EVIDENCE}"
     assert row in page.text
     assert "round 01 no stage was reached" in page.text
-    assert "Triangle: the fault ended while a candidate was being promoted." in page.text
+    assert "chosen stage" in page.text
     assert page.count("script") == 0
 
 

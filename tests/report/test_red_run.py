@@ -127,7 +127,7 @@ def test_slow_logins_show_although_none_failed():
 def test_logins_do_not_get_the_time_of_writes_that_share_their_promise():
     broken = failed("each_outage", figure=1900, bound=15_000, paths=["postgresql/fresh", "login"])
     answer = answers.logins([replace(broken, verdict="pass")], [a_round()])
-    assert (answer.figure, answer.remarks) == ("none", ["logins down at a time: 0 s (limit 15 s)"])
+    assert (answer.figure, answer.limit, answer.remarks) == ("none", "15 s", [])
 
 
 def test_a_timeout_that_alone_exceeds_the_limit_is_named_even_without_recorded_waits():

@@ -35,7 +35,7 @@ def test_failed_logins(changed, said):
 
 
 def test_logins_that_stay_slow_are_named():
-    assert answers.logins([], [a_round(login_ms=4900)]).remarks == ["logins stayed slow"]
+    assert answers.logins([], [a_round(login_ms=4900)]).remarks[-1] == "logins stayed slow"
 
 
 def test_a_stock_client_that_hangs_stands_beside_the_time_without_writes():

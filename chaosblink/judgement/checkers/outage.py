@@ -29,7 +29,7 @@ from chaosblink.recording.verdicts import WORST_FIRST, Judgement
 HELD_NS, HELD_LATENCIES = 1_000_000_000, 3
 """A wait without a failure is an outage from this time on, if it is also this many times the usual latency."""
 STEADY_INTERVAL_MS = 400
-"""A prober with at most this interval stands for a steady stream of requests, so one of them is always waiting."""
+"""A prober with at most this interval stands for a stream of requests, so a hold counts from the last success."""
 LUCKY_NS, LUCKY_OPERATIONS = 1_000_000_000, 2
 """Successes that last less than this time, or are no more than this many, may be luck and do not end an outage."""
 
@@ -83,11 +83,12 @@ class Outage:
 
 
 def deciding_ms(recorded: Round, bound: float, outage_ms: float, failing_ms: float) -> float:
-    """Return an outage, or else the time for which operations kept failing, if only that exceeds the bound.
+    """Return the time to compare with a bound: the outage, or else the time for which operations kept failing.
 
-    A short outage does not keep a promise if failures go on for longer. Older rounds are judged by failures alone.
+    A short outage does not keep a promise if failures go on for longer. Only failures count in older rounds, and
+    against a bound of 0, which promises that nothing fails.
     """
-    if not recorded.rules.held_is_down or outage_ms <= bound < failing_ms:
+    if not recorded.rules.held_is_down or not bound or outage_ms <= bound < failing_ms:
         return failing_ms
     return outage_ms
 
@@ -136,8 +137,10 @@ def _waits(client: Client, t0: int) -> Iterator[Span]:
         while waiting < len(operations) and ends[waiting] <= previous_success:
             waiting += 1
         if waiting < len(operations):
-            start = int(max(previous_success, operations[waiting].start - interval_ns))
-            if success > t0 and success - start >= shortest_ns[operations[waiting].request]:
+            oldest = operations[waiting]
+            since = oldest.start - interval_ns if oldest.outcome == "ok" else oldest.start
+            start = int(max(previous_success, since))
+            if success > t0 and success - start >= shortest_ns[oldest.request]:
                 yield start, success
         previous_success, waiting = success, max(waiting, position + 1)
 
@@ -182,7 +185,7 @@ def judged(recorded: Round, client: Client, bound: float, healed: int | None = N
         return within(client, ms, bound, fact(What.UNSTEADY, was_ms=found.ms))
 
     back, back_ms = What.BACK if healed is None else What.BACK_AFTER_END, found.failures.recovery_ms
-    if recorded.rules.held_is_down:
+    if recorded.rules.held_is_down and bound:
         back_ms = next((end for start, end in found.spans if start == 0), 0.0)
     if ms > bound:
         what = What.UNAVAILABLE if healed is None and ms == back_ms else back

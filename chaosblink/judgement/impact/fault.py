@@ -21,10 +21,12 @@ from chaosblink.judgement.impact.served import LockedOut, Served
 from chaosblink.judgement.impact.service import (
     Aftermath,
     LoginImpact,
+    OutageTime,
     WriteImpact,
     aftermath,
     is_about_logins,
     logins_of,
+    time_without_service,
     worst_of,
     writes_of,
 )
@@ -150,6 +152,7 @@ class ApplicationImpact:
 
     path: str
     service: Verdict | None
+    time: OutageTime
     after: Aftermath
     loss: Verdict | None
     writes: Total
@@ -169,9 +172,14 @@ def applications_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]
 
 def _application(path: str, verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> ApplicationImpact:
     store = store_of(path)
+    service = worst_of(each for each in verdicts if path in each.terms.paths)
+    counted = [one for one in rounds if not service or service.counts_round(one.recorded.number)]
+    measured = ((one.recorded, each) for one in counted for each in one.paths if each.path == path)
+    outages = [(recorded, each.outage) for recorded, each in measured if each.outage]
     return ApplicationImpact(
         path,
-        service=worst_of(each for each in verdicts if path in each.terms.paths),
+        service=service,
+        time=time_without_service(service, outages),
         after=aftermath(verdicts, rounds, lambda other: other == path),
         loss=worst_of(each for each in verdicts if each.terms.stores == store),
         writes=total([each for one in rounds for each in one.stores if each.store == store]),

@@ -177,7 +177,7 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
     is_maintenance = maintenance.facts(recorded)  # which has no single failover
     return replace(
         without_fault,
-        recovery=None if is_maintenance else recovery_of(recorded, _logins_back_ms(paths)),
+        recovery=None if is_maintenance else recovery_of(recorded),
         logins=logins(recorded),
         machine=measured(recorded),
         only_restarted=has_leader(recorded) and only_restarted(recorded),
@@ -186,12 +186,6 @@ def measured_round(recorded: Round, journal: dict[str, Any], missing: list[str],
         libraries={path: outage_of(recorded.clients[path], t0).ms for path in libraries},
         locked_out=locked_out(recorded),
     )
-
-
-def _logins_back_ms(paths: list[PathFigures]) -> float | None:
-    """Return when the login prober's last interruption ended; None if it was not seen to end."""
-    outage = next((one.outage for one in paths if one.path == "login"), None)
-    return max((end for _, end in outage.spans), default=0.0) if outage and outage.ended else None
 
 
 def readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:

@@ -43,12 +43,6 @@ class Served:
     slowest_login_ms: float | None = None
     """The longest that a person waited from the fault on, with all retries, to get in or to give up."""
 
-    @property
-    def login_outage(self) -> Outage | None:
-        """The round's outage of logins: the worse of the prober's and Locust's."""
-        measured = [each for each in self.login_outages if each.operations]
-        return max(measured, key=lambda each: each.ms, default=None)
-
 
 def served(recorded: Round) -> Served:
     """Return how a round's clients were served; nothing if its fault was not recorded."""

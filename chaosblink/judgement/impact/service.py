@@ -9,12 +9,14 @@ applications. Logins come from our login prober and from Locust, whose simulated
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from chaosblink.history import LOCUST, OWN_PATH, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.logins import Logins
+from chaosblink.judgement.checkers.outage import Outage
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.downtime import (
     AFTER_HEAL,
     EACH,
@@ -54,6 +56,15 @@ class OutageTime:
     allows_no_failure: bool = False
     by_older_rule: bool = False
     """Whether the run is from a release that judged the time with failures, and did not count held requests."""
+    by_round: dict[int, Outage] = field(default_factory=dict)
+    """The outage in each round that counts, by its number."""
+
+    @property
+    def limited_ms(self) -> float | None:
+        """The part of the outage that the promise limits."""
+        if self.checker == EACH:
+            return max((each.longest_ms for each in self.by_round.values()), default=None)
+        return self.judged_ms if self.checker in (AFTER_HEAL, LOGINS_AFTER_WAVE) else self.ms
 
 
 def worst_of(verdicts: Iterable[Verdict]) -> Verdict | None:
@@ -198,6 +209,7 @@ def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict
         judged_ms=downtime.judged_ms,
         allows_no_failure=allows_no_failure,
         by_older_rule=bool(worst and not worst.round.recorded.rules.held_is_down),
+        by_round={each.round.recorded.number: each.outage for each in downtime.rounds},
     )
 
 
@@ -271,8 +283,8 @@ def is_about_logins(verdict: Verdict) -> bool:
 def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> LoginImpact:
     """Return the failed logins of all rounds, and the time without logins in the worst."""
     about_logins = [*filter(is_about_logins, verdicts)]
-    promise = _with_figure_of_logins(worst_of(about_logins), rounds)
-    time = _time_without_logins(promise, rounds)
+    promise = worst_of(about_logins)
+    time = time_without_service(promise, [(one.recorded, each) for one in rounds for each in one.served.login_outages])
     down_at_end = [any(each.down_at_end for each in one.served.login_outages) for one in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
     after = aftermath(verdicts, rounds, lambda path: path in (LOGIN, LOCUST))
@@ -286,8 +298,8 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
 
     return LoginImpact(
         verdict=worst_word(time.verdict, after.verdict, FAIL if locks_people_out else NOT_RUN),
-        time=replace(time, ended=not never_back),
-        promise=promise,
+        time=time,
+        promise=_with_figure_of_logins(promise, time),
         probed=_tries(one.logins for one in rounds),
         background=_tries(one.served.locust for one in rounds),
         never_back=never_back,
@@ -300,35 +312,33 @@ def logins_of(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> L
     )
 
 
-def _with_figure_of_logins(verdict: Verdict | None, rounds: Sequence[MeasuredRound]) -> Verdict | None:
-    """Lower the figure of a promise about each interruption to that of the logins, if it also covers writes."""
+def _with_figure_of_logins(verdict: Verdict | None, time: OutageTime) -> Verdict | None:
+    """Give a promise about each interruption the figure of the logins, if it also covers writes."""
     if not (verdict and verdict.checker == EACH and verdict.worst and covers_a_writer(verdict.terms.paths)):
         return verdict
-    longest = min(verdict.worst, max(_judged_logins(verdict, rounds), default=verdict.worst))
+    longest = verdict.worst if time.judged_ms is None else min(verdict.worst, time.judged_ms)
     return replace(verdict, measured=replace(verdict.measured, max=longest))
 
 
-def _judged_logins(promise: Verdict, rounds: Sequence[MeasuredRound]) -> list[float]:
-    """Return each time without logins that a promise has compared with its bound."""
-    outages = ((each, one.recorded) for one in rounds for each in one.served.login_outages if each.operations)
-    return [judged(outage, recorded, promise) for outage, recorded in outages]
-
-
-def _time_without_logins(promise: Verdict | None, rounds: Sequence[MeasuredRound]) -> OutageTime:
-    """Return the worst round's time, together with what is promised about it."""
-    ms = max((outage.ms for one in rounds if (outage := one.served.login_outage)), default=None)
+def time_without_service(promise: Verdict | None, outages: Iterable[tuple[Round, Outage]]) -> OutageTime:
+    """Return the worst of the outages that some clients had in some rounds, and what is promised about it."""
+    measured = sorted((each for each in outages if each[1].operations), key=lambda each: each[1].ms)
+    time = OutageTime(
+        ms=measured[-1][1].ms if measured else None,
+        ended=all(outage.ended or not outage.failed for _, outage in measured),
+        by_older_rule=any(not recorded.rules.held_is_down for recorded, _ in measured),
+        by_round={recorded.number: outage for recorded, outage in measured},  # a round's longest comes last
+    )
     if promise is None:
-        return OutageTime(ms=ms)
-    time = OutageTime(ms=ms, verdict=promise.verdict, checker=promise.checker, allows_no_failure=True)
+        return time
+    time = replace(time, verdict=promise.verdict, checker=promise.checker, allows_no_failure=True)
     if promise.checker == NO_FAILED_LOGINS:
         return time
-    if promise.checker in (EACH, AFTER_HEAL, LOGINS_AFTER_WAVE):
+    if promise.checker in (AFTER_HEAL, LOGINS_AFTER_WAVE):
         judged_ms = promise.worst
     else:
-        judged_ms = max(_judged_logins(promise, rounds), default=None)
-    by_older_rule = any(not one.recorded.rules.held_is_down for one in rounds if one.served.login_outage)
-    bound = promise.bound
-    return replace(time, bound=bound, judged_ms=judged_ms, allows_no_failure=not bound, by_older_rule=by_older_rule)
+        judged_ms = max((judged(outage, recorded, promise) for recorded, outage in measured), default=None)
+    return replace(time, bound=promise.bound, judged_ms=judged_ms, allows_no_failure=not promise.bound)
 
 
 def _tries(rounds: Iterable[Logins | None]) -> Tries:

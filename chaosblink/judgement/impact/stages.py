@@ -1,4 +1,4 @@
-"""Times the steps of a round's recovery: the loss is noticed, a new leader leads, the proxy follows, logins succeed.
+"""Times the steps of a round's recovery: the loss is noticed, a new leader leads, and the proxy follows.
 
 The times come from the observer, which keeps asking each server for its own role (`role` events) and for the leader
 that it sees (`view` events). `t0` is the moment at which the fault took effect.
@@ -15,7 +15,7 @@ from chaosblink.judgement.checkers.failover import Failover, leadership, roles_u
 from chaosblink.judgement.checkers.leaders import WORKS, peers
 from chaosblink.judgement.checkers.rounds import Round
 
-STAGES = ("noticed", "new leader", "proxy follows", "login succeeds")
+STAGES = ("noticed", "new leader", "proxy follows")
 NO_LEADER = "no leader"
 
 
@@ -33,7 +33,7 @@ class Stage:
 
 @dataclass(frozen=True, slots=True)
 class Recovery:
-    """The four stages of one round's recovery."""
+    """The stages of one round's recovery."""
 
     stages: tuple[Stage, ...]
     kind: str = ""
@@ -43,19 +43,9 @@ class Recovery:
         """Return the stage by name."""
         return next(stage for stage in self.stages if stage.name == name)
 
-    def expects(self, stage: Stage) -> bool:
-        """Whether the stage can happen: without leadership there is only the login."""
-        return self.kind != NO_LEADER or stage.name == STAGES[-1]
 
-    def text(self, stage: Stage) -> str:
-        """Return its milliseconds after t0, or why it has none."""
-        if stage.ms is not None:
-            return f"{stage.ms:,.0f}"
-        return "not seen" if self.expects(stage) else NO_LEADER
-
-
-def recovery_of(recorded: Round, login_ms: float | None) -> Recovery | None:
-    """Return a round's stages; None without a t0. `login_ms` is the time from t0 until logins stay up.
+def recovery_of(recorded: Round) -> Recovery | None:
+    """Return a round's stages; None without a t0.
 
     A server's answer counts from the moment at which it was asked.
     """
@@ -78,7 +68,6 @@ def recovery_of(recorded: Round, login_ms: float | None) -> Recovery | None:
             Stage("proxy follows", ms_after(follows.end, t0), follows.server)
             if follows
             else Stage("proxy follows", None),
-            Stage("login succeeds", login_ms),
         ),
         kind if led else NO_LEADER,
     )

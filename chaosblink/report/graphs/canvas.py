@@ -1,4 +1,4 @@
-"""Draws the charts of a run as inline SVG whose colours are CSS variables, so that they follow light, dark and print.
+"""Draws the graphs of a run as inline SVG whose colours are CSS variables, so that they follow light, dark and print.
 
 A report has about a hundred drawings. Vega's engine needs a tenth of a second for each, so they are written directly.
 """
@@ -15,7 +15,7 @@ from typing import TypeGuard
 from markupsafe import Markup
 
 WIDE, NARROW = 1040, 350
-"""Widths in CSS pixels of the two drawings of a chart: page column and phone."""
+"""Widths in CSS pixels of the two drawings of a graph: page column and phone."""
 FONT, LETTER = 11, 0.57
 """The size of text in pixels, and the width of an average letter as a share of it."""
 MARGIN = 10
@@ -35,7 +35,7 @@ Point = tuple[float, float]
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """One chart in two widths, ready for the page; `note` says how to read it."""
+    """One graph in two widths, ready for the page; `note` says how to read it."""
 
     title: str
     wide: Markup
@@ -178,7 +178,7 @@ class Canvas:
 
 
 def chart(title: str, summary: str, draw: Callable[[Canvas], object], note: str = "") -> Figure:
-    """Let `draw` fill a canvas of each width; `summary` says in words what the chart shows."""
+    """Let `draw` fill a canvas of each width; `summary` says in words what the graph shows."""
     wide, narrow = Canvas(WIDE), Canvas(NARROW)
     draw(wide)
     draw(narrow)

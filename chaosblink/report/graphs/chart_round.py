@@ -1,4 +1,4 @@
-"""Draws the charts of one round over time: its operations, latencies, logins, CPU use and the machine's speed.
+"""Draws the graphs of one round over time: its clients' outages, latencies, CPU use and the machine's speed.
 
 A round has thousands of operations, so they are first sorted into bins of time. `t0` is the moment of the fault, in
 ns, and a path is one measuring client, such as `postgresql/fresh`.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from itertools import groupby
 from statistics import fmean, median
@@ -16,13 +16,15 @@ from typing import Any, TypeVar
 
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.facts import names as listed
+from chaosblink.judgement.checkers.failures import on_the_clock
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import Slowness, untimed
-from chaosblink.recording.clients import REQUEST_LIMIT_MS
+from chaosblink.judgement.checkers.windows import joined
 from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
+from chaosblink.report.rounds.outages import figure
 from chaosblink.report.wording import class_of
 
-ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
 BIN_MS = 100.0
 
 Row = dict[str, Any]
@@ -42,19 +44,6 @@ def binned(values: Iterable[tuple[int, T]], t0: int, bin_ms: float) -> list[tupl
     return [(round((index + 0.5) * bin_ms / 1000, 4), in_bin) for index, in_bin in sorted(bins.items())]
 
 
-def spans(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[Row]:
-    """Join equal bins to {start, end, state}, seconds after t0; a bin with no operation is a gap."""
-    rows: list[Row] = []
-    for at, succeeded in binned(((one.start, one.outcome == "ok") for one in operations), t0, bin_ms):
-        state = ALL if all(succeeded) else SOME if any(succeeded) else NONE
-        start, end = (round(at + side * bin_ms / 2000, 3) for side in (-1, 1))
-        if rows and (rows[-1]["state"], rows[-1]["end"]) == (state, start):
-            rows[-1]["end"] = end
-        else:
-            rows.append({"start": start, "end": end, "state": state})
-    return rows
-
-
 def latencies(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[Row]:
     """Return the median and the slowest success of each bin: {at, median, slowest}, milliseconds over seconds.
 
@@ -70,7 +59,7 @@ def latencies(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[R
 
 
 def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]:
-    """Return all operations that failed or are unknown, those that share a dot of the chart as one.
+    """Return all operations that failed or are unknown, those that share a dot of the graph as one.
 
     `step_s` is the width of a dot in seconds, its height a twentieth of a decade. Rows: {at, ms, outcome, count}.
     """
@@ -83,12 +72,7 @@ def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]
     ]
 
 
-def success_rate(outcomes: Iterable[tuple[int, bool]], t0: int, bin_ms: float) -> list[Row]:
-    """Return the percentage of successes per bin, from (start, succeeded): {at, rate}; a bin with none is left out."""
-    return [{"at": at, "rate": round(100 * fmean(values), 1)} for at, values in binned(outcomes, t0, bin_ms)]
-
-
-def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 500.0) -> list[Row]:
+def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -> list[Row]:
     """Return what a component uses of one core, its instances' means per bin summed: {at, name, percent}."""
     samples: dict[str, list[tuple[int, float]]] = defaultdict(list)
     for event in events:
@@ -112,16 +96,18 @@ def _latency(operation: Operation) -> float:
     return max((operation.end - operation.start) / 1e6, 0.1)
 
 
-_STATES = {ALL: (5, "ok"), SOME: (9, "unknown"), NONE: (13, "fail")}
-"""Thickness and colour of a lane where every, some or no operation succeeded."""
-_LOGINS = {"prober": Look("ok"), "Locust requests": Look("line2", "4 3")}
+_SERVED, _FAILED, _DOWN = "served", "some requests failed", "down"
+_STATES = {_SERVED: (3, "ok"), _FAILED: (6, "unknown"), _DOWN: (11, "fail")}
+"""Thickness and colour of a lane's bars. A later one covers an earlier one."""
+_BUSIEST = 5
+"""How many components the graph of CPU use shows."""
 _MISSES = {"fail": Look("fail", shape="cross"), "unknown": Look("unknown", shape="diamond")}
 _MACHINE = {"slowness": Look("ink"), "slow from here": Look("unknown", "4 3")}
 _DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
-_LANE, PLOT = 34, 130
-"""Pixels of height for a lane, and for a chart with a second axis."""
+_LANE, PLOT = 28, 130
+"""Pixels of height for a lane, and for a graph with a second axis."""
 _GUTTER = 44
-"""Pixels left of every time axis, so that the charts of a round are aligned."""
+"""Pixels left of every time axis, so that the graphs of a round are aligned."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,26 +145,34 @@ def window(recorded: Round, redundant_ms: float | None) -> Window | None:
     return Window(t0, first, last, min(max(fault_end, 0.05), last))
 
 
-def lanes(recorded: Round, view: Window, paths: list[str]) -> Figure:
-    """Draw a lane per path: where every, some or no operation of each moment succeeded."""
-    stretches = {}
-    for path in paths:
-        operations = recorded.on(path)
-        missed = sum(operation.outcome != "ok" for operation in operations)
-        label = f"{path}: {missed:,} of {len(operations):,} did not succeed"
-        stretches[label] = spans(operations, view.t0, _bin_ms(recorded, path))
+def lanes(recorded: Round, view: Window, in_focus: Collection[str]) -> Figure:
+    """Draw a lane for each client that is in focus or had trouble. Every operation is drawn until it ends."""
+    bars = {}
+    for path, client in recorded.clients.items():
+        outage = outage_of(client, view.t0)
+        failed = [(op.start, op.end) for op in client.operations if op.outcome != "ok"]
+        if path in in_focus or outage.spans or failed:
+            usual_pause_ns = round(max(BIN_MS, 2 * client.interval_ms, client.pause_ms) * 1e6)
+            label = f"{client.title}: {f'down for {figure(outage)}' if outage.ms else 'never down'}"
+            bars[f"{label}; {len(failed):,} of {len(client.operations):,} failed"] = {
+                _SERVED: joined(((op.start, op.end) for op in client.operations), usual_pause_ns),
+                _FAILED: joined(failed),
+                _DOWN: on_the_clock(outage.spans, view.t0),
+            }
 
     def draw(canvas: Canvas) -> None:
         canvas.legend({state: Look(colour, shape="square") for state, (_, colour) in _STATES.items()})
-        x, top, _ = view.frame(canvas, _LANE * len(stretches))
-        for lane, (label, rows) in enumerate(stretches.items()):
+        x, top, _ = view.frame(canvas, _LANE * len(bars))
+        for lane, (label, by_state) in enumerate(bars.items()):
             y = top + _LANE * lane
-            canvas.text(x.start + 4, y + 13, label)
-            for row in rows:
-                thickness, colour = _STATES[row["state"]]
-                canvas.bar(x(row["start"]), x(row["end"]), y + 25 - thickness / 2, thickness, colour)
+            canvas.text(x.start + 4, y + 12, label)
+            for state, (thickness, colour) in _STATES.items():
+                for start, end in by_state[state]:
+                    left, right = x(seconds(start, view.t0)), x(seconds(end, view.t0))
+                    canvas.bar(left, max(right, left + 1), y + 21 - thickness / 2, thickness, colour)
 
-    return chart("Every operation of every path", "; ".join(stretches), draw)
+    note = "No other client was down or had a failure." if len(bars) < len(recorded.clients) else ""
+    return chart("When each client was down", "; ".join(bars), draw, note)
 
 
 def latency(recorded: Round, view: Window, path: str) -> Figure:
@@ -204,48 +198,26 @@ def latency(recorded: Round, view: Window, path: str) -> Figure:
 
     failed, unknown = (sum(operation.outcome == word for operation in operations) for word in ("fail", "unknown"))
     summary = f"{len(operations):,} operations, {failed:,} failed, {unknown:,} of unknown outcome"
-    note = "Milliseconds, logarithmic. Line: median success; dots: slowest success of each moment."
+    note = "Milliseconds, at the time when each request began. The line is the median, and the dots are the slowest."
     return chart(f"Latency of {path}", summary, draw, note)
 
 
-def logins(recorded: Round, view: Window) -> Figure | None:
-    """Draw the share of logins that succeed in each second, the prober's and Locust's; None without logins."""
-    probed = [(one.start, one.outcome == "ok") for one in recorded.on("login")]
-    load = [(one["start"], _is_good(one)) for one in recorded.load or [] if isinstance(one.get("start"), int)]
-    rows = [
-        row | {"name": name}
-        for name, outcomes in zip(_LOGINS, (probed, load), strict=True)
-        for row in success_rate(outcomes, view.t0, 1000.0)
-    ]
-    if not rows:
-        return None
-    summary = "; ".join(
-        f"{who}: {sum(ok for _, ok in outcomes):,} of {len(outcomes):,} succeeded"
-        for who, outcomes in (("Prober", probed), ("Locust requests", load))
-        if outcomes or recorded.with_logins
-    )
-    note = f"Percent of each second that succeeded within the limit. {summary}."
-    return chart("Logins that succeed", summary, lambda canvas: lines(canvas, view, rows, "rate", _LOGINS), note)
-
-
-def _is_good(request: Row) -> bool:
-    took = request["end"] - request["start"] if isinstance(request.get("end"), int) else 0
-    return request.get("ok") is True and took <= REQUEST_LIMIT_MS * 1e6
-
-
 def cpu(recorded: Round, view: Window) -> Figure | None:
-    """Draw the CPU that each component uses; None when no sample was taken."""
+    """Draw the CPU that the busiest components use; None when no sample was taken."""
     rows = cpu_by_component(recorded.events, view.t0)
     if not rows:
         return None
-    names = sorted({row["name"] for row in rows})
-    peaks = {name: max(row["percent"] for row in rows if row["name"] == name) for name in names}
-    highest = ", ".join(f"{name} {peak:.0f} %" for name, peak in sorted(peaks.items(), key=lambda item: -item[1]))
+    used: dict[str, float] = defaultdict(float)
+    for row in rows:
+        used[row["name"]] += row["percent"]
+    names = sorted(used, key=lambda name: (-used[name], name))[:_BUSIEST]
+    rows = [row for row in rows if row["name"] in names]
+    peaks = (f"{name} {max(row['percent'] for row in rows if row['name'] == name):.0f} %" for name in names)
     return chart(
-        "CPU of each component",
-        f"Highest use of one core: {highest}",
+        "CPU of the busiest components",
+        f"Highest use of one core: {', '.join(peaks)}",
         lambda canvas: lines(canvas, view, rows, "percent", looks_of(names)),
-        "Percent of one core, all instances of a component together.",
+        "Percent of one core, for all instances together.",
     )
 
 
@@ -268,12 +240,12 @@ def machine(recorded: Round, view: Window) -> Figure | None:
             canvas.bar(x(start), max(x(end), x(start) + 1), top, 6, "unknown")
 
     when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in left_out])
-    meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
+    meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "It was never slow."
     if not recorded.rules.slow_stretches:
         meaning = "The release that recorded this round judged it by the speed before the fault."
     elif control := recorded.settings.get("control"):
         meaning += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
-    note = f"How many times as long as on the reference machine work took. {meaning}"
+    note = f"At 2, work takes twice as long as on our reference machine. {meaning}"
     return chart("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)
 
 

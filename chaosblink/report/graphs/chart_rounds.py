@@ -1,100 +1,48 @@
-"""Charts over all rounds of an experiment: where the time of each recovery went, and every outage against its bound."""
+"""Draws an experiment's main graph: when writes and logins were down in each round, against the promised limit."""
 
 from __future__ import annotations
 
-from statistics import median
+from collections.abc import Sequence
 
-from chaosblink.judgement.impact.stages import STAGES, Recovery
-from chaosblink.report.graphs.canvas import WIDE, Canvas, Figure, Look, Scale, chart, width_of
-from chaosblink.report.rounds.recovery import MEANINGS
-from chaosblink.report.rounds.staged import Hit
+from chaosblink.report.graphs.canvas import Canvas, Figure, Look, Scale, chart
+from chaosblink.report.rounds.outages import ServiceOutage
 
-_SEGMENTS = {stage: Look(f"seg{number}", shape="square") for number, stage in enumerate(STAGES, 1)}
-_IN_TIME, _BEYOND = Look("ok", shape="ring"), Look("fail", shape="cross")
+_IN_TIME, _LATE = Look("seg2", shape="square"), Look("fail", shape="square")
+_LIMIT, _STAGE = Look("ink", "3 2"), Look("ink", shape="triangle")
+_ROW = 26
+"""Pixels of height for one service in one round."""
 
 
-def recovery_bars(rounds: dict[str, Recovery], hits: dict[str, list[Hit]] | None = None) -> Figure | None:
-    """Draw a bar per round with a segment per step of the recovery, and mark its staged `hits`; None without any."""
-    segments = {name: _segments(recovery) for name, recovery in rounds.items()}
-    if not any(segments.values()):
+def outages(rows: Sequence[ServiceOutage]) -> Figure | None:
+    """Draw a labelled bar for each service in each round; None if none was ever down."""
+    if not any(row.outage.spans for row in rows):
         return None
-    marks = [(name, hit.ms, hit) for name in rounds for hit in (hits or {}).get(name, []) if hit.ms is not None]
-    ends = [end for of_round in segments.values() for _, _, end in of_round]
-    longest = max([*ends, *(ms for _, ms, _ in marks)]) * 1.02
-    short = {name: f"{name}, {recovery.kind}" for name, recovery in rounds.items()}
-    long = {name: f"{short[name]}: {_words(recovery)}" for name, recovery in rounds.items()}
-    moments = " or ".join(dict.fromkeys(f"{hit.action} {hit.moment}" for _, _, hit in marks))
+    moments = [ms for row in rows for ms in (row.limit_at_ms or 0, *row.stages_ms, *(at for _, at in row.outage.spans))]
+    looks = {"down": _IN_TIME, "down for too long": _LATE, "limit": _LIMIT, "chosen stage": _STAGE}
+    used = [
+        any(row.outage.spans and not row.is_late for row in rows),
+        any(row.is_late for row in rows),
+        any(row.limit_at_ms for row in rows),
+        any(row.stages_ms for row in rows),
+    ]
 
     def draw(canvas: Canvas) -> None:
-        canvas.legend(_SEGMENTS)
-        step = 46 if marks else 36
-        x, top = _frame(canvas, longest, step * len(rounds), "milliseconds after the fault")
-        tops = {name: top + step * number for number, name in enumerate(rounds)}
-        for name, label in (long if canvas.width == WIDE else short).items():
-            canvas.text(2, tops[name] + 13, label)
-            for stage, start, end in segments[name]:
-                left, right, took = x(start), x(end), f"{end - start:,.0f}"
-                canvas.bar(left, right, tops[name] + 19, 14, _SEGMENTS[stage].colour)
-                if right - left > width_of(took) + 6:
-                    canvas.text((left + right) / 2, tops[name] + 30, took, "page", "middle")
-        canvas.marks([(x(ms), tops[name] + 38) for name, ms, _ in marks], Look("ink", shape="triangle"))
+        canvas.legend({name: look for (name, look), is_used in zip(looks.items(), used, strict=True) if is_used})
+        x, (top, _) = Scale(0, 1.03 * max(moments) / 1000, 1, canvas.right), canvas.take(_ROW * len(rows))
+        canvas.x_axis(x, "seconds after the fault", grid_from=top)
+        for position, row in enumerate(rows):
+            _draw_row(canvas, x, top + _ROW * position, row)
 
-    meanings = ". ".join(f"{stage.capitalize()}: {MEANINGS[stage]}" for stage in STAGES)
-    note = f"{meanings}. A step that finished before the previous one has no segment."
-    if marks:
-        note += f" Triangle: {moments}."
-    return chart("Where the time went", "; ".join(long.values()), draw, note)
+    return chart("Outages in each round", "; ".join(row.sentence for row in rows), draw)
 
 
-def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float]) -> Figure | None:
-    """Draw a row per path, a mark per round, and the named bounds; the label counts rounds without a number."""
-    lowest = min(bounds.values(), default=float("inf"))
-    known = {path: [ms for ms in times if ms is not None] for path, times in outages.items()}
-    if not any(known.values()):
-        return None
-    longest = 1.05 * max([*(ms for times in known.values() for ms in times), *bounds.values()])
-    labels = {path: f"{path}: {_spread(times)}" for path, times in outages.items()}
-
-    def draw(canvas: Canvas) -> None:
-        step = 32
-        x, top = _frame(canvas, longest, step * len(labels), "outage, milliseconds")
-        for ms in bounds.values():
-            canvas.line([(x(ms), top), (x(ms), top + step * len(labels))], Look("fail", "5 3"), 1.4)
-        for number, (path, label) in enumerate(labels.items()):
-            y = top + step * number
-            canvas.text(2, y + 12, label)
-            canvas.marks([(x(ms), y + 23) for ms in known[path] if ms <= lowest], _IN_TIME)
-            canvas.marks([(x(ms), y + 23) for ms in known[path] if ms > lowest], _BEYOND)
-
-    named = ", ".join(f"{name} {ms:,.0f} ms" for name, ms in sorted(bounds.items(), key=lambda bound: bound[1]))
-    note = f"Each mark is a round; a dashed line is a bound ({named}), and a cross is a round beyond it."
-    title = "Outage of every path, in every round"
-    return chart(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
-
-
-def _segments(recovery: Recovery) -> list[tuple[str, float, float]]:
-    """Return name, start and end of each stage's segment; a stage that came before the previous one has none."""
-    segments, reached = [], 0.0
-    for stage in recovery.stages:
-        if stage.ms is not None and stage.ms > reached:
-            segments.append((stage.name, reached, stage.ms))
-            reached = stage.ms
-    return segments
-
-
-def _words(recovery: Recovery) -> str:
-    parts = [f"{stage.name} {recovery.text(stage)}" for stage in recovery.stages if recovery.expects(stage)]
-    return ", ".join(parts) + " ms"
-
-
-def _spread(values: list[float | None]) -> str:
-    known = [value for value in values if value is not None]
-    words = f"median {median(known):,.0f}, worst {max(known):,.0f} ms" if known else "no figure"
-    return words + (f"; {len(values) - len(known)} unknown" if len(known) < len(values) else "")
-
-
-def _frame(canvas: Canvas, longest: float, height: float, title: str) -> tuple[Scale, float]:
-    """Draw an axis of milliseconds with its grid, and return its scale and the top of the plot."""
-    x, (top, _) = Scale(0, longest, 1, canvas.right), canvas.take(height)
-    canvas.x_axis(x, title, grid_from=top)
-    return x, top
+def _draw_row(canvas: Canvas, x: Scale, top: float, row: ServiceOutage) -> None:
+    canvas.text(2, top + 11, row.sentence, "fail" if row.is_late else "ink")
+    for start, end in row.outage.spans:
+        left, right = x(start / 1000), x(end / 1000)
+        canvas.bar(left, max(right, left + 1), top + 15, 7, (_LATE if row.is_late else _IN_TIME).colour)
+    if row.limit_at_ms:
+        at = x(row.limit_at_ms / 1000)
+        canvas.line([(at, top + 12), (at, top + _ROW)], _LIMIT, 2)
+    if row.stages_ms:
+        canvas.marks([(x(ms / 1000), top + 20) for ms in row.stages_ms], _STAGE)

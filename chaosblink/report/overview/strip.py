@@ -8,8 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime, RoundDowntime
+from chaosblink.judgement.impact.downtime import AFTER_HEAL, EACH, Downtime
 from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.rounds.outages import limit_at_ms
 
 BOUND_AT, END_AT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""
@@ -57,7 +58,9 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
         led_ms = one.recovery.stage("new leader").ms if one.recovery else None
         spans = list(worst.outage.spans)
-        bound_ms, end_ms = _limits(downtime, worst, spans)
+        bound_ms = limit_at_ms(downtime.checker, downtime.bound, spans, one.recorded)
+        if downtime.checker == AFTER_HEAL and one.recorded.reverted is not None:
+            end_ms = (one.recorded.reverted - one.recorded.hit_at) / 1e6
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
 
@@ -80,26 +83,6 @@ def strip(downtime: Downtime[RoundFigures]) -> Strip | None:
             [f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]
         ),
     )
-
-
-def _limits(
-    downtime: Downtime[RoundFigures], worst: RoundDowntime[RoundFigures], spans: list[tuple[float, float]]
-) -> tuple[float | None, float | None]:
-    """Return when the bound runs out and, if it counts from there, when the fault ended."""
-    bound_ms, recorded = downtime.bound, worst.round.recorded
-    if downtime.checker != AFTER_HEAL:  # time in which writes succeed does not count against the bound
-        return bound_ms and _used_up(bound_ms, spans), None
-    end_ms = None if recorded.reverted is None else (recorded.reverted - recorded.hit_at) / 1e6
-    return None if end_ms is None or bound_ms is None else end_ms + bound_ms, end_ms
-
-
-def _used_up(bound_ms: float, spans: list[tuple[float, float]]) -> float:
-    """Return when the interruptions add up to the bound, or would if the last one went on."""
-    for begin, end in spans[:-1]:
-        if bound_ms < end - begin:
-            return begin + bound_ms
-        bound_ms -= end - begin
-    return bound_ms + (spans[-1][0] if spans else 0)
 
 
 def _mark(at: float, label: str) -> Mark:

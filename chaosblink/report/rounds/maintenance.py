@@ -127,7 +127,8 @@ def _interruptions(recorded: Round) -> Iterator[Entry]:
             if later := bisect_right(spans, (op.start + 100_000, inf)):  # the spans are rounded to 0.1 ms
                 bad[later - 1].append(op)
         for (start, end), failed in zip(spans, bad, strict=True):
-            lasted_s, what = (end - start) / 1e9, counted(len(failed), "login" if store == LOGIN else "request")
+            lasted_s = (end - start) / 1e9
+            what = counted(len(failed), "login" if store == LOGIN else "request") if failed else "nothing"
             text = f"{store.removeprefix(OWN_PATH)}: interrupted for {seconds(1000 * lasted_s)}; {what} failed"
             yield Entry(_seconds(recorded, start), HARM, text + commonest_errors(failed), lasted_s)
 

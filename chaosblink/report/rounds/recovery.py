@@ -21,12 +21,6 @@ from chaosblink.judgement.impact.stages import Recovery, Stage, instance_of, lea
 from chaosblink.recording.clients import unused
 from chaosblink.recording.traits import Traits, traits_of
 
-MEANINGS = {
-    "noticed": "a peer, failure detector or proxy stops treating the victim as the leader",
-    "new leader": "the new leader reports its role",
-    "proxy follows": "a new connection succeeds",
-    "login succeeds": "logins succeed again and stay up",
-}
 BRIEF_MS = 1000.0
 """A stage of an outage that is shorter needs no explanation."""
 
@@ -66,7 +60,7 @@ def course(recorded: Round, stages: Recovery | None) -> Course:
         return Course()
     if recorded.led == SERVERS and len(hit := _led_by_victims(recorded)) == 1:
         aimed = replace(recorded, settings=recorded.settings | {"led": hit[0]})
-        return course(aimed, recovery_of(aimed, None))
+        return course(aimed, recovery_of(aimed))
     t0, faults, leader = recorded.hit_at, recorded.faults("bitten"), stages.stage("new leader")
     fault, old = str(faults[0].data.get("fault")), peers(recorded).leader_at(t0)
     visible, undone = ENDPOINT not in recorded.proof, recorded.undone_at or recorded.reverted

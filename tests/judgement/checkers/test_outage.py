@@ -110,14 +110,14 @@ def test_a_failure_in_flight_is_an_outage_only_if_the_client_has_no_other_reques
 
 @settings(max_examples=40, deadline=None, derandomize=True)
 @given(st.lists(st.tuples(st.sampled_from([2, 300, 1500, 4000]), st.booleans()), min_size=5, max_size=40))
-def test_the_figure_covers_every_second_without_a_success(fates: list[tuple[int, bool]]) -> None:
+def test_the_figure_covers_every_second_without_a_success_to_within_one_interval(fates: list[tuple[int, bool]]) -> None:
     operations = around([("ok", 20)], interval_ms=200)
     for position, (ms, succeeds) in enumerate(fates, 150):
         op = operations[position]
         operations[position] = replace(op, end=op.start + ms * MS, outcome="ok" if succeeds else "fail")
     successes = sorted(op.end for op in operations if op.outcome == "ok" and op.end > T0)
     gaps = [(later - earlier) / MS for earlier, later in pairwise([T0, *successes])]
-    assert outage(operations, interval_ms=200).ms >= sum(gap for gap in gaps if gap >= 1000) - 5
+    assert outage(operations, interval_ms=200).ms >= sum(gap - 201 for gap in gaps if gap >= 1000)
 
 
 @pytest.mark.parametrize("judge", [checker.check, checker.each_outage, checker.after_heal])
@@ -133,7 +133,8 @@ def test_held_logins_count_against_the_bound_except_in_older_rounds(judge, rules
 
 
 def test_held_logins_keep_the_promise_that_none_fails() -> None:
-    assert logins.check(new_round(held(around([("ok", 20)], "login", 200), 0, 1.9)), 0).verdict == "pass"
+    recorded = new_round(held(around([("ok", 20)], "login", 200), 0, 1.9))
+    assert logins.check(recorded, 0).verdict == checker.check(recorded, 0, paths=["login"]).verdict == "pass"
 
 
 @pytest.mark.parametrize(("rules", "measured"), [(CURRENT, 3000), ((0, 7), 5000)])

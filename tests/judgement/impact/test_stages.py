@@ -34,7 +34,7 @@ BEFORE = [
 ]
 
 
-def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "postgresql-1") -> Recovery:
+def judged(events: list[Event], server: str = "postgresql-1") -> Recovery:
     """The recovery of a round with these events and one fresh connection every 100 ms from 2 s after t0."""
     bitten: dict[str, Any] = {"event": "bitten", "victims": ["postgresql-0"]}
     ordered = sorted([*BEFORE, Event(T0, "fault", bitten), *events], key=lambda event: event.at)
@@ -44,7 +44,7 @@ def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "
     ]
     settings = {"component": "postgresql", "selector": "postgresql/primary", "victims": ["postgresql-0"]}
     recorded = Round("postgresql-primary-kill", 1, Path("round-01"), settings, operations, ordered)
-    found = recovery_of(recorded, login_ms)
+    found = recovery_of(recorded)
     assert found is not None
     return found
 
@@ -57,7 +57,7 @@ def times(found: Recovery) -> list[float | None]:
 def test_every_stage_is_found_by_its_earlier_bound() -> None:
     events = [role(50, "postgresql-0", ""), view(1000, "pgpool-0", ""), role(2534, "postgresql-1", "primary")]
     found = judged(events)
-    assert times(found) == [1000.0, 2530.0, 2620.0, 5200.0]
+    assert times(found) == [1000.0, 2530.0, 2620.0]
     assert found.stage("new leader").bracket_ms == 4.0
     assert found.kind == "failed over"
 
@@ -70,9 +70,9 @@ def test_a_leader_that_comes_back_leads_again_in_place() -> None:
 
 def test_a_victim_that_never_stopped_leading_is_no_new_leader() -> None:
     found = judged([role(100, "postgresql-0", "primary"), role(200, "postgresql-1", "standby")], server="postgresql-0")
-    assert times(found) == [None, None, None, 5200.0]
+    assert times(found) == [None, None, None]
 
 
 def test_without_t0_there_are_no_stages() -> None:
     recorded = Round("postgresql-primary-kill", 1, Path("round-01"))
-    assert recovery_of(recorded, None) is None
+    assert recovery_of(recorded) is None
